@@ -22,11 +22,11 @@
 //! ```
 //!
 //! The documented API is stable across versions. Everything else is internal and may change in any version: the hidden
-//! modules, and the other crates of the workspace. docs/architecture.md describes them.
+//! modules, and the other crates of the workspace. docs/internals/architecture.md describes them.
 
 pub mod server;
 
-/// The settings of a server. docs/settings.md lists their names and values.
+/// The settings of a server. docs/reference/settings.md lists their names and values.
 ///
 /// [`Settings::with`](settings::Settings::with) takes them from a list. `from_process` reads them as the program `rnacos`
 /// does, and needs the feature `cli`.

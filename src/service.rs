@@ -4,7 +4,7 @@
 //! is a part of [`Services`] with its own fields. Requests and responses are plain values. [`Caller`] identifies the
 //! client.
 //!
-//! Dependencies between topics are acyclic, as listed by `ALLOWED_DEPENDENCIES` in the project tests. A topic, and each of its
+//! Dependencies between topics are acyclic, as listed in `tests/project/tidy/layers.txt`. A topic, and each of its
 //! background tasks, receives only the parts that it needs. Only the topics that combine all others use [`Services`].
 
 pub mod access;

@@ -1,4 +1,4 @@
-// Makes the pictures of docs/console.md from a running server with data and connected applications:
+// Makes the pictures of docs/guides/web-console.md from a running server with data and connected applications:
 //   node console/tests/pictures.mjs http://127.0.0.1:8848 PASSWORD NAMESPACE/GROUP/CONFIG NAMESPACE/GROUP/SERVICE NAMESPACE/PROMPT [PICTURE…]
 //
 // PASSWORD is that of the user `nacos`. At least two applications must listen to the config. One of them gets another

@@ -3,7 +3,12 @@
 use std::path::Path;
 
 /// Pages with commands of `loadtest` and `jepsen`.
-const PAGES: [&str; 2] = ["docs/testing.md", "docs/benchmarks.md"];
+const PAGES: [&str; 4] = [
+    "docs/internals/testing.md",
+    "docs/internals/fault-injection.md",
+    "docs/internals/load-testing.md",
+    "docs/reference/benchmarks.md",
+];
 
 /// Returns the arguments of each documented command of a program, from code blocks and inline code. `unnamed` are the
 /// subcommands that a table shows without the program's name.

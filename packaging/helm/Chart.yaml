@@ -1,4 +1,4 @@
-# The chart has the version of the server. docs/install.md, "Kubernetes", tells how to use it.
+# The chart has the version of the server. docs/operations/kubernetes.md explains how to use it.
 apiVersion: v2
 name: rnacos
 description: A configuration centre and service registry that speaks the protocols of Nacos

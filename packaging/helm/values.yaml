@@ -19,7 +19,7 @@ image:
 # The chart makes none: tools that render the chart again would change the token each time.
 existingSecret: rnacos
 
-# The limits for clients and instances follow from the memory limit: docs/operations.md, "Capacity".
+# The limits for clients and instances follow from the memory limit: docs/operations/capacity.md.
 resources:
   requests: { cpu: 500m, memory: 256Mi }
   limits: { memory: 3Gi }
@@ -67,7 +67,7 @@ serviceMonitor:
   # Further fields of its endpoint, such as `interval`, `scheme` or `tlsConfig`.
   endpoint: {}
 
-# Settings of the server (docs/settings.md), except those that the chart sets: members, ports and data folder.
+# Settings of the server (docs/reference/settings.md), except those that the chart sets: members, ports and data folder.
 #   RNACOS_ENABLE_OPEN_API_AUTH: true
 #   RNACOS_LDAP_BIND_PASSWORD: { secretKeyRef: { name: ldap, key: password } }
 # With RNACOS_DNS_PORT, each pod answers DNS on its own address, and the Service gets that port too.

@@ -28,7 +28,7 @@ use crate::service::naming::ServiceName;
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
 
-/// `errorCode` of a request without the necessary permission (nacos-protocol.md, "Logins").
+/// `errorCode` of a request without the necessary permission (nacos-protocol.md, "Authentication").
 const FORBIDDEN: i32 = 403;
 
 /// Defines the permissions that a type of request needs.

@@ -1,7 +1,7 @@
 //! Parts of the Nacos AI registry that this server does not support. SDKs send requests for them anyway.
 //!
 //! These requests are rejected with the response type that matches the request. SDKs would treat an `ErrorResponse` as
-//! a connection failure, after which all other requests of the client fail as well (nacos-protocol.md, "AI").
+//! a connection failure, after which all other requests of the client fail as well (nacos-protocol.md, "AI registry").
 
 use std::borrow::Cow;
 

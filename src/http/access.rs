@@ -1,4 +1,4 @@
-//! `/v1/auth`, `/v3/auth`: logins, users, roles and permissions (nacos-protocol.md, "Logins").
+//! `/v1/auth`, `/v3/auth`: logins, users, roles and permissions (nacos-protocol.md, "Authentication").
 
 mod audit;
 mod extensions;

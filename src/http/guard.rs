@@ -230,7 +230,7 @@ fn basic(request: &Request) -> Option<(String, String)> {
 }
 
 /// The credentials of a request. A token may be in a parameter or in a header; user and password can replace it
-/// (nacos-protocol.md, "Logins").
+/// (nacos-protocol.md, "Authentication").
 fn credentials<'a>(
     services: &Services,
     request: &'a Request,

@@ -33,7 +33,7 @@ pub static ANY_METHOD_PATHS: &[&str] = &[
     "/v2/ns/instance/statuses/{key}",
 ];
 
-/// The table of routes in Markdown, for docs/api.md.
+/// The table of routes in Markdown, for docs/reference/routes.md.
 pub fn markdown() -> String {
     let mut text = String::from("| Method | Path below `/nacos` | Access |\n|---|---|---|\n");
     for route in ROUTES.iter() {

@@ -1,9 +1,9 @@
 //! Access control: logins, tokens and permissions.
 //!
-//! Three areas can be protected separately (docs/operations.md): applications, administration, and access control
-//! itself. An adapter collects [`Credentials`], turns them into an [`Identity`], and checks the permission for each
-//! resource that a request uses. Users, roles and permissions are part of the replicated state, so every node decides
-//! by itself.
+//! Three areas can be protected separately (docs/guides/users-and-permissions.md): applications, administration, and
+//! access control itself. An adapter collects [`Credentials`], turns them into an [`Identity`], and checks the
+//! permission for each resource that a request uses. Users, roles and permissions are part of the replicated state, so
+//! every node decides by itself.
 
 pub mod accounts;
 pub mod api_tokens;

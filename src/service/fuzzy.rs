@@ -33,7 +33,7 @@ use engine::push::{
 
 pub use self::watchable::Watchable;
 
-/// Maximum number of patterns for a connection (nacos-protocol.md, "Limits").
+/// Maximum number of patterns for a connection (docs/reference/limits.md, "Names and sizes").
 pub const PATTERNS_MAX: usize = 20;
 /// Maximum number of names in a batch.
 const BATCH_SIZE: usize = 20;

@@ -401,7 +401,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// The JSON of a service for consumers (nacos-protocol.md, "The JSON of a service"). The bytes are cached until the
+    /// The JSON of a service for consumers (nacos-protocol.md, "Service JSON"). The bytes are cached until the
     /// service changes.
     ///
     /// # Errors

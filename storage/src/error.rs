@@ -115,7 +115,7 @@ pub enum OpenError {
     /// The directory contains r-nacos data.
     #[error(
         "{folder} contains r-nacos data ({file}) and was not modified; set RNACOS_DATA_DIR to an empty directory, \
-         start the server, and run `rnacos import r-nacos {folder}` (docs/migration.md)"
+         start the server, and run `rnacos import r-nacos {folder}` (docs/guides/migrate-from-r-nacos.md)"
     )]
     ForeignFolder {
         /// The data directory.
@@ -127,7 +127,7 @@ pub enum OpenError {
     #[error(
         "{folder} contains files that do not belong to rnacos ({files}) and was not modified; set RNACOS_DATA_DIR to \
          an empty directory. To import Nacos data, use `rnacos import nacos URL` or `rnacos import mysql` \
-         (docs/migration.md)"
+         (docs/guides/migrate-from-nacos.md)"
     )]
     NotEmpty {
         /// The data directory.
@@ -296,7 +296,7 @@ pub enum OpenError {
     },
     /// Essential rows are corrupt. Without them, the remaining state would be incorrect or unsafe.
     #[error(
-        "state table {table} is corrupt, and its rows cannot be discarded (docs/storage-format.md); the state was \
+        "state table {table} is corrupt, and its rows cannot be discarded (docs/internals/storage-format.md); the state was \
          not changed: replace the corrupt file with an intact copy, or restore a backup"
     )]
     NoSalvage {

@@ -40,7 +40,7 @@
 //! * A write that fails because the volume is full is retried when there is free space. Any other failed write or sync
 //!   is fatal: the process performs no more writes.
 //!
-//! `docs/storage-format.md` describes the formats byte by byte.
+//! `docs/internals/storage-format.md` describes the formats byte by byte.
 
 #![cfg_attr(
     not(test),

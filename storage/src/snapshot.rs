@@ -2,7 +2,7 @@
 //!
 //! A file is written under a temporary name, synced and renamed, and then its directory is synced. So a file with its
 //! final name is complete. It consists of a header, blocks that are chained by crc32, and a trailer (see
-//! docs/storage-format.md). Its name contains the crc32 of the entire file.
+//! docs/internals/storage-format.md). Its name contains the crc32 of the entire file.
 //!
 //! Only the newest snapshot is kept, and only while the log continues from it. A transfer of any other snapshot is
 //! restarted.

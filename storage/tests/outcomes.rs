@@ -1,5 +1,5 @@
 //! End-to-end tests of corruption that only occurs on long-running nodes: older journals and applied positions. The
-//! expected outcomes are in the table in docs/storage-format.md.
+//! expected outcomes are in the table in docs/internals/storage-format.md.
 
 use std::path::Path;
 

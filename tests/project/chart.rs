@@ -12,7 +12,7 @@ const CHART: &str = "packaging/helm";
 const MANIFEST: &str = "packaging/kubernetes/rnacos.yaml";
 
 const MANIFEST_HEADER: &str = "\
-# A cluster of three nodes. docs/install.md, \"Without Helm\", tells how to use this file.
+# A cluster of three nodes. docs/operations/kubernetes.md, \"Without Helm\", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
 # Checksum of the chart and of the text below: ";
 

@@ -2,8 +2,8 @@
 //!
 //! Goal: an SDK or tool that works with Nacos works with this server. Method: every recorded request of a suite is
 //! sent in the recorded order. *Lenient* agreement covers everything that a client would notice. It is required for
-//! all cases except those in [`KNOWN`]. The cases in that list must really differ, since docs/api.md is generated
-//! from it. Strict agreement is counted per suite.
+//! all cases except those in [`KNOWN`]. The cases in that list must really differ, since
+//! docs/reference/differences-from-nacos.md is generated from it. Strict agreement is counted per suite.
 //!
 //! `REPLAY=v1.config cargo test --test server conformance -- --nocapture` prints the strict differences of a group.
 
@@ -252,10 +252,13 @@ fn is_listed_extra(case: &Case, field: &str) -> bool {
         .any(|(route, fields)| path.starts_with(route) && fields.contains(&field))
 }
 
-/// docs/api.md must list the accepted differences with their reasons.
+/// docs/reference/differences-from-nacos.md must list the accepted differences with their reasons.
 #[test]
 fn accepted_differences_are_documented() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/api.md");
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/docs/reference/differences-from-nacos.md"
+    );
     let page = std::fs::read_to_string(file).unwrap_or_default();
     let (begin, end) = ("<!-- differences -->\n", "<!-- end of differences -->");
     let mut table = String::from("| Recorded case | Here |\n|---|---|\n");

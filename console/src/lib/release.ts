@@ -1,4 +1,4 @@
-// Releases: every change of configs that the console makes, by whichever route, and the way back (docs/changes.md).
+// Releases: every change of configs that the console makes, by whichever route, and the way back (docs/guides/publish-configs.md).
 
 import i18next from 'i18next';
 import { type Config, type ConfigName, type Params, Refusal, type Variant, post, postJson, remove } from '../api';

@@ -1,4 +1,4 @@
-// Keeps this cluster and another registry equal while applications move; docs/following.md has the same as commands.
+// Keeps this cluster and another registry equal while applications move; docs/guides/live-migration.md has the same as commands.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';

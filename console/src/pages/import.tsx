@@ -1,4 +1,4 @@
-// Takes over what another registry holds. The server reads it; docs/migration.md has the same as a command.
+// Takes over what another registry holds. The server reads it; docs/guides/import.md has the same as a command.
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';

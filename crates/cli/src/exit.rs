@@ -39,7 +39,7 @@ const MEANINGS: &[(Exit, &str)] = &[
     ),
 ];
 
-/// The exit codes as a table in Markdown, for docs/command-line.md.
+/// The exit codes as a table in Markdown, for docs/reference/commands.md.
 pub fn exit_codes_markdown() -> String {
     let mut text = String::from("| Exit code | Meaning |\n|---|---|\n");
     for (exit, meaning) in MEANINGS {

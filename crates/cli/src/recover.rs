@@ -135,8 +135,8 @@ fn failed(error: OpenError) -> Failure {
 }
 
 const EMPTY_NODE_WARNING: &str = "this node is EMPTY: it has no configs, users or permissions. Its previous files are quarantined in aside/ in \
-     the data directory. Recover a node that has data instead, or restore a backup (docs/operations.md, \"Most \
-     members are damaged\")";
+     the data directory. Recover a node that has data instead, or restore a backup \
+     (docs/operations/runbooks/members-corrupt.md)";
 
 const ACCEPT_LOSS_WARNING: &str = "The node will continue with the data that is still readable. Acknowledged writes that no other member has will \
      be permanently lost. If the node's state cannot be opened, no data can be recovered; the files are quarantined \

@@ -1,7 +1,7 @@
 //! Configs, services, namespaces, users and locks: their rules, and the state that all nodes replicate.
 //!
 //! This crate uses no clock, runtime or socket, so tests can run entire histories almost instantly. The runtime parts
-//! are in the crate `engine`. docs/architecture.md describes the modules and their allowed dependencies.
+//! are in the crate `engine`. docs/internals/architecture.md describes the modules and their allowed dependencies.
 
 pub mod access;
 pub mod ai;

@@ -27,7 +27,7 @@
 //! [`storage::Tables::durable`]. That point advances with each flush. Under a light write load, [`State::sync`]
 //! advances it.
 //!
-//! **Cost**: see `docs/benchmarks.md`. The fields of 100,000 configs of 1 KiB take about 145 MiB of memory.
+//! **Cost**: see `docs/reference/benchmarks.md`. The fields of 100,000 configs of 1 KiB take about 145 MiB of memory.
 //!
 //! This module does *not* know who proposes commands, who waits for outcomes, or who receives events.
 

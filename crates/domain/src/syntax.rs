@@ -3,7 +3,7 @@
 //! The reference is what applications can read. Content that their parsers accept is never rejected
 //! (`tests/suites/syntax` compares both on random input); where those parsers disagree with a standard, they take
 //! precedence. Conversely, some content passes that an application rejects, for example numbers out of its range.
-//! docs/changes.md lists these cases.
+//! docs/guides/validate-syntax.md lists these cases.
 //!
 //! A check takes less than 50 ms per megabyte, for any input.
 

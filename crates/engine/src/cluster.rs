@@ -20,8 +20,8 @@
 //! - [`PeerService`]: handles messages and calls of peers. This module knows neither the rules of raft nor the state
 //!   machine; it only converts and transfers messages.
 //!
-//! docs/peer-protocol.md specifies the protocol, its limits and what it does *not* protect against. The limits are
-//! defined in `limits`.
+//! docs/internals/peer-protocol.md specifies the protocol, its limits and what it does *not* protect against. The
+//! limits are defined in `limits`.
 
 #![cfg_attr(
     not(test),

@@ -28,8 +28,8 @@ pub enum Error {
         /// The value that was supplied.
         text: String,
     },
-    /// A parameter violates the rules for characters and lengths, which apply to all requests (nacos-protocol.md,
-    /// "Limits").
+    /// A parameter violates the rules for characters and lengths, which apply to all requests
+    /// (docs/reference/limits.md, "Names and sizes").
     #[error("{0}")]
     Illegal(String),
     /// A value is not allowed for this operation.

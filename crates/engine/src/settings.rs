@@ -44,7 +44,8 @@ use domain::model::Subnet;
 /// Minimum length of a backup token. Shorter ones are never accepted, as in r-nacos.
 pub const BACKUP_TOKEN_BYTES_MIN: usize = 32;
 
-/// Upper bound of the configurable maximum config content size (nacos-protocol.md, "Limits": `maxContent`).
+/// Upper bound of the configurable maximum config content size (docs/reference/limits.md, "Names and sizes":
+/// `maxContent`).
 pub const CONTENT_BYTES_MAX: u64 = 10_485_760;
 /// Maximum size of a settings file.
 const FILE_BYTES_MAX: u64 = 1 << 20;

@@ -306,7 +306,7 @@ impl OidcAuthenticator {
         let is_missing = groups.is_none() && self.needs_groups();
         if is_missing {
             tracing::warn!(
-                "identity provider sent no {} claim for {}; no roles are granted from groups (docs/logins.md)",
+                "identity provider sent no {} claim for {}; no roles are granted from groups (docs/guides/troubleshoot-logins.md)",
                 self.settings.groups_claim,
                 sanitize_for_log(user)
             );

@@ -58,7 +58,7 @@ fn read(path: &Path) -> Option<(Vec<u8>, Vec<Row>)> {
     Some((file.manifest().to_vec(), rows))
 }
 
-/// A minimal writer for the format in docs/storage-format.md.
+/// A minimal writer for the format in docs/internals/storage-format.md.
 fn write(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     let mut out = b"rnacosBK".to_vec();
     out.extend(1u32.to_le_bytes());

@@ -117,7 +117,7 @@ pub(super) fn membership(voters: u64) -> Configuration {
     }
 }
 
-/// A minimal writer for the format in docs/storage-format.md.
+/// A minimal writer for the format in docs/internals/storage-format.md.
 pub(super) fn write(
     point: LogBase,
     configuration: &Configuration,

@@ -33,7 +33,7 @@ const AUDITED: usize = 200;
 /// Maximum number of megabytes to write until the log is compacted and has several journals.
 const MEGABYTES_MAX: usize = 250;
 
-/// Offset of the synced log index in each of the two slots of the sync mark (`docs/storage-format.md`).
+/// Offset of the synced log index in each of the two slots of the sync mark (`docs/internals/storage-format.md`).
 const SYNCED_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [

@@ -1,4 +1,4 @@
-//! Corrupts two members, and follows the runbook "Most members are damaged" in `docs/operations.md`.
+//! Corrupts two members, and follows the runbook `docs/operations/runbooks/members-corrupt.md`.
 
 use std::fs;
 use std::path::Path;
@@ -62,7 +62,7 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     let intact = bed.affected;
     let status = bed.run_admin_command(intact, &["cluster", "status"]).await?.text;
     anyhow::ensure!(
-        status.contains("Most members are damaged"),
+        status.contains("runbooks/members-corrupt.md"),
         "the status does not mention the runbook: {status}"
     );
     let (_, log) = status

@@ -83,7 +83,7 @@ pub struct Welcome {
 /// Why a caller that has proved the token is not let in all the same.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Refused {
-    /// Numbers in docs/peer-protocol.md.
+    /// Numbers in docs/internals/peer-protocol.md.
     #[prost(uint32, tag = "1")]
     pub reason: u32,
     /// Identity of the node that refused, if that tells the operator what to change.

@@ -1,5 +1,5 @@
-//! Watching all configs, or all services, that match a pattern (nacos-protocol.md, "Patterns"). The two only differ in
-//! the names of messages and fields.
+//! Watching all configs, or all services, that match a pattern (nacos-protocol.md, "Fuzzy watch"). The two only differ
+//! in the names of messages and fields.
 
 mod messages;
 

@@ -1,5 +1,5 @@
 //! Decides whether a node with an empty data directory bootstraps a cluster or joins an existing one, if it has a list
-//! of all nodes (`RNACOS_RAFT_MEMBERS`). See docs/raft.md, "Forming a cluster".
+//! of all nodes (`RNACOS_RAFT_MEMBERS`). See docs/internals/raft.md, "Bootstrap".
 //!
 //! A node that has lost its disk cannot know that it was part of a cluster. A new cluster is therefore only
 //! bootstrapped when all listed nodes respond and none of them has one. The first node of the list bootstraps it. If a
@@ -222,7 +222,7 @@ pub(crate) async fn replace_previous_incarnation(
             Err(why) => why,
         };
         let problem = format!(
-            "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow \"A majority is lost for good\" in docs/operations.md",
+            "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow docs/operations/runbooks/majority-lost.md",
             member.id
         );
         anyhow::ensure!(clock::now() < deadline, problem);

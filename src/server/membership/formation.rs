@@ -1,5 +1,5 @@
 //! Prepares the data directory at startup. This node bootstraps a cluster, joins one, completes an interrupted
-//! preparation, or reports why it can do none of these (docs/raft.md, "Forming a cluster").
+//! preparation, or reports why it can do none of these (docs/internals/raft.md, "Bootstrap").
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -35,7 +35,7 @@ fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     if (1..capacity.total_budget_bytes()).contains(&memory_bytes) {
         warnings.push(format!(
             "the limits of this node allow clients to use {} MiB of memory, but it has only {} MiB: with very many \
-             clients or instances, it may run out of memory before it rejects them (docs/operations.md, \"Capacity\")",
+             clients or instances, it may run out of memory before it rejects them (docs/operations/capacity.md)",
             capacity.total_budget_bytes() >> 20,
             memory_bytes >> 20
         ));

@@ -133,7 +133,7 @@ impl ConnectionCredentials {
 impl Access {
     /// Like [`Access::identify`], for a request on a connection with these credentials. A token that was valid when
     /// this connection first used it is accepted after its expiry, as long as the user and the password are unchanged,
-    /// because some clients never log in again (docs/operations.md, "Clients").
+    /// because some clients never log in again (docs/operations/client-connections.md).
     ///
     /// Also returns whether the credentials are new on this connection.
     ///

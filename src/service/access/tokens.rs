@@ -12,8 +12,8 @@ use domain::access::{
 };
 use engine::clock;
 
-/// Sent in place of a token while applications need no login (nacos-protocol.md, "Logins"). Some SDKs do not start
-/// without one. It grants no access.
+/// Sent in place of a token while applications need no login (nacos-protocol.md, "Authentication"). Some SDKs do not
+/// start without one. It grants no access.
 pub(super) const NO_TOKEN: &str = "AUTH_DISABLED";
 
 /// Maximum token lifetime for users with an external account, in seconds.

@@ -11,7 +11,7 @@ use domain::access::{Directory, PasswordHash};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Sent in place of a token while applications need no login (nacos-protocol.md, "Logins").
+/// Sent in place of a token while applications need no login (nacos-protocol.md, "Authentication").
 const NO_TOKEN: &str = "AUTH_DISABLED";
 /// Time for which clients keep the placeholder token, in seconds. It is short, so that they log in soon after logins
 /// become required.

@@ -71,7 +71,7 @@ impl Gauges {
         self.discovery.oversized_services().into_iter().map(|(service, _)| Notice {
             sentence: format!(
                 "the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 \
-                 MiB: see docs/operations.md, \"Large services and configs\"",
+                 MiB: see docs/operations/large-services.md",
                 service.grouped(),
                 service.namespace_id().as_public_str(),
                 OVERSIZED_LIST_BYTES >> 20

@@ -164,7 +164,7 @@ impl Notices {
             Some(Notice {
                 sentence: format!(
                     "API token {} {ends}: create a replacement if it is still needed, then revoke it \
-                     (docs/operations.md, \"Tokens\")",
+                     (docs/guides/api-tokens.md)",
                     token.name
                 ),
                 // Many tokens expire because they are no longer needed.
@@ -197,15 +197,15 @@ impl Notices {
         for peer in peers.iter().filter(|peer| peer.has_old_token) {
             add(format!(
                 "node {} still uses the old cluster token: set RNACOS_CLUSTER_TOKEN=NEW,OLD on it and restart it \
-                 (docs/operations.md, \"Replace the cluster token\")",
+                 (docs/operations/cluster-token.md)",
                 peer.id
             ));
         }
         if self.token.count() > 1 {
             add(
                 "this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: \
-                 once all nodes use the new token, set only that one and restart the node (docs/operations.md, \
-                 \"Replace the cluster token\")"
+                 once all nodes use the new token, set only that one and restart the node \
+                 (docs/operations/cluster-token.md)"
                     .to_owned(),
             );
         }

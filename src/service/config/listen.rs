@@ -4,7 +4,7 @@
 //! 1. *The current `Moment` is taken first.* Everything that the client has seen is older.
 //! 2. *Then the client is registered, and only then are its MD5s compared.* In the other order, a change between the
 //!    two steps would be found by neither, and the client would wait although it has an old config
-//!    (nacos-protocol.md, "When something fails").
+//!    (nacos-protocol.md, "Failure handling").
 //! 3. *A difference is reported only after a ReadIndex that began after that moment has been applied.* Otherwise the
 //!    client could read an older version after a newer one:
 //!

@@ -93,8 +93,8 @@ impl ServiceRegistry {
         if bugs::persistent(&self.discovery, &service, &endpoint, &persistent) {
             return Ok(());
         }
-        // An address has one instance per service (nacos-protocol.md, "Data"). Its previous instance in another cluster
-        // is removed only afterwards, so that consumers never see the service without it.
+        // An address has one instance per service (nacos-protocol.md, "Data model"). Its previous instance in another
+        // cluster is removed only afterwards, so that consumers never see the service without it.
         let before = |registry: &Registry, _| registry.persistent_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {

@@ -41,8 +41,8 @@ impl Case {
         !self.is_setup() && !self.0["quirk"].is_string() && !is_lacking
     }
 
-    /// True for unauthenticated namespace listings. Nacos allows them; this server does not (docs/operations.md). They
-    /// are not scored.
+    /// True for unauthenticated namespace listings. Nacos allows them; this server does not
+    /// (docs/guides/users-and-permissions.md). They are not scored.
     pub(crate) fn is_anonymous_list(&self) -> bool {
         [
             "auth-open-namespaces-no-token",

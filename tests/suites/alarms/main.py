@@ -1,4 +1,4 @@
-"""Tests the alarms of docs/operations.md. README.md in this folder explains how."""
+"""Tests the alarms of docs/reference/alerts.md. README.md in this folder explains how."""
 
 import argparse
 import re

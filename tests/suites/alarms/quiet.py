@@ -49,7 +49,7 @@ class Load:
 
 
 def restart(nodes: list[Node]) -> None:
-    """As docs/operations.md describes it."""
+    """As docs/operations/upgrade.md describes it."""
     for node in nodes:
         node.end()
         node.start()

@@ -1,4 +1,4 @@
-"""Runs the examples for JUnit, Go and pytest of docs/dev-server.md exactly as they stand there.
+"""Runs the examples for JUnit, Go and pytest of docs/guides/dev-server.md exactly as they stand there.
 
 Each must pass its one test, and leave no data folder. The SDKs are those of `tests/suites/sdk/run`.
 """
@@ -18,7 +18,7 @@ sys.path.insert(0, str(ROOT / "tests/suites/sdk/driver"))
 
 import sdks  # noqa: E402
 
-PAGE = ROOT / "docs/dev-server.md"
+PAGE = ROOT / "docs/guides/dev-server.md"
 WITHIN = 600
 
 

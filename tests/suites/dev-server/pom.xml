@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A project for the JUnit example of docs/dev-server.md. `-Dnacos.version` chooses the SDK. -->
+<!-- A project for the JUnit example of docs/guides/dev-server.md. `-Dnacos.version` chooses the SDK. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>rnacos.tests</groupId>

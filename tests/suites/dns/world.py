@@ -75,8 +75,9 @@ def same(found: object, expected: object) -> None:
 
 
 def example(heading: str) -> str:
-    """The first block of code below a heading of docs/dns.md."""
-    section = (ROOT / "docs/dns.md").read_text().split(f"\n### {heading}\n")[1]
+    """The first block of code below a heading of the guides on DNS resolvers and load balancers."""
+    pages = ("docs/guides/dns-resolvers.md", "docs/guides/dns-load-balancers.md")
+    section = "".join((ROOT / page).read_text() for page in pages).split(f"\n### {heading}\n")[1]
     return section.split("```")[1].split("\n", 1)[1]
 
 

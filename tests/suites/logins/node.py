@@ -20,8 +20,9 @@ import server as server  # noqa: E402
 
 
 def of_manual(heading: str, folder: Path, secret: str) -> dict[str, str]:
-    """The first settings below a heading of docs/logins.md. Their file with a secret is made in `folder`."""
-    section = (ROOT / "docs/logins.md").read_text().split(f"# {heading}\n", 1)[1]
+    """The first settings below a heading of the SSO and LDAP guides. Their secret file is created in `folder`."""
+    pages = ("docs/guides/sso.md", "docs/guides/oidc-access-tokens.md", "docs/guides/ldap.md")
+    section = "".join((ROOT / page).read_text() for page in pages).split(f"# {heading}\n", 1)[1]
     lines = section.split("```sh\n", 1)[1].split("```", 1)[0].splitlines()
     file = folder / "secret"
     file.write_text(f"{secret}\n")

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/migration.md and docs/following.md as they stand, for one node and for a cluster.
+"""Runs the commands of the migration guides as they are written, for one node and for a cluster.
 
 The pages name the other registry as 10.0.0.1. So this runs in a network namespace of its own, where that address
 belongs to the servers of the test. It needs root.
@@ -91,11 +91,10 @@ def nodes(stack: ExitStack, binary: Path, folder: Path, count: int) -> Node:
     return all_nodes[0]
 
 
-def blocks(section: str, page: str = "migration", secret: str = server.PASSWORD) -> list[str]:
-    """The commands of a section, with the secret of the test where the page has three dots."""
-    text = (ROOT / f"docs/{page}.md").read_text()
-    text = text.split(f"\n## {section}\n")[1].split("\n## ")[0]
-    found = re.findall(r"^( *)```sh\n(.*?)^ *```", text, re.DOTALL | re.MULTILINE)
+def blocks(page: str, secret: str = server.PASSWORD) -> list[str]:
+    """The commands of a guide, with the secret of the test where the page has three dots."""
+    text = (ROOT / f"docs/guides/{page}.md").read_text()
+    found = re.findall(r"^( *)```shell\n(.*?)^ *```", text, re.DOTALL | re.MULTILINE)
     found = [re.sub(f"^{indent}", "", block, flags=re.MULTILINE) for indent, block in found]
     # Commands within a sentence can go over the end of a line.
     found += [" ".join(command.split()) for command in re.findall(r"`(rnacos export [^`]+)`", text)]
@@ -121,7 +120,7 @@ def from_nacos(programs: Programs, folder: Path, count: int) -> int:
         here = nodes(stack, programs.server, folder, count)
         # rnacos plays Nacos, and tells no hashes of passwords. So the user must exist here before it gets its role.
         here.shell("rnacos user add nacos", folder)
-        commands = blocks("From Nacos")
+        commands = blocks("migrate-from-nacos")
         # Exported variables are for all steps.
         here.shell("\n".join(commands), folder)
         must(here.shell("rnacos config get there.yaml", folder) == "size: 1\n", "the config of the server is missing")
@@ -134,7 +133,7 @@ def from_r_nacos(programs: Programs, folder: Path, count: int) -> int:
         there = stack.enter_context(peer.started(programs.r_nacos, folder, (OTHER, PORT)))
         there.ask("POST", "/nacos/v1/cs/configs", b"dataId=there.yaml&group=DEFAULT_GROUP&content=1")
         here = nodes(stack, programs.server, folder, count)
-        running, files = blocks("From r-nacos", secret=peer.BACKUP_TOKEN)
+        running, files = blocks("migrate-from-r-nacos", secret=peer.BACKUP_TOKEN)
         here.shell(running, folder)
         must(here.shell("rnacos config get there.yaml", folder) == "1", "the config is missing")
         exported = there.ask("GET", f"/rnacos/backup?token={peer.BACKUP_TOKEN}")
@@ -146,7 +145,7 @@ def from_r_nacos(programs: Programs, folder: Path, count: int) -> int:
 
 
 def way_back(programs: Programs, folder: Path, count: int) -> int:
-    commands = blocks("The way back")
+    commands = blocks("migrate-back")
     with ExitStack() as stack:
         here = nodes(stack, programs.server, folder, count)
         here.shell("echo 'size: 1' | rnacos config put here.yaml -", folder)
@@ -170,8 +169,8 @@ def following(programs: Programs, folder: Path, count: int) -> int:
         there.shell("for id in prod shared; do rnacos namespace add $id; done", folder)
         there.shell("echo 'size: 1' | rnacos config put there.yaml - -n prod", folder)
         here = nodes(stack, programs.server, folder, count)
-        begin, finish = blocks("The steps", "following")
-        (copy,) = blocks("Read-only copies of another site", "following")
+        begin, finish = blocks("live-migration")
+        (copy,) = blocks("read-only-replica")
         arrived = "until rnacos config get there.yaml -n prod; do sleep 0.5; done\n"
         here.shell(f"{begin}\n{arrived}rnacos follow status", folder)
         here.shell(finish, folder)

@@ -1,4 +1,4 @@
-"""Takes the steps of docs/migration.md and the way back while both sides change, and checks the result against a model."""
+"""Migrates from Nacos and back as the guides describe while both sides change, and checks against a model."""
 
 import tempfile
 import time
@@ -111,7 +111,13 @@ class RoundTrip:
 
 
 def run(
-    binary: Path, nacos: Registry, urls: list[str], seed: int, step_s: float, database: list[str], kill: Callable[[], None]
+    binary: Path,
+    nacos: Registry,
+    urls: list[str],
+    seed: int,
+    step_s: float,
+    database: list[str],
+    kill: Callable[[], None],
 ) -> int:
     """Returns the number of failures."""
     with tempfile.TemporaryDirectory(prefix="migration-") as folder, Cluster(binary, Path(folder), 3) as cluster:

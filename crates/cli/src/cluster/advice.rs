@@ -81,7 +81,7 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
             "only if their data is permanently lost: 1. stop all nodes; 2. on node {id}, which has the most recent \
              data, run `rnacos recover inspect`, then `rnacos recover force-single`; 3. start node {id}; 4. empty \
              the data directory of every other node and start it with RNACOS_RAFT_JOIN_ADDR={address}. Never start a \
-             node from an old data directory again (docs/operations.md, \"A majority is lost for good\")"
+             node from an old data directory again (docs/operations/runbooks/majority-lost.md)"
         ),
     ]
 }
@@ -118,7 +118,7 @@ fn for_wiped_members(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
                 .map(|log| format!("on node {id}, {log}")),
         );
     }
-    let runbook = "follow \"Most members are damaged\" in docs/operations.md";
+    let runbook = "follow docs/operations/runbooks/members-corrupt.md";
     sentences.push(match silent {
         [] => format!("the cluster cannot recover automatically, and a quarantined log in aside/ may contain writes that no \
              running node has; {runbook}"),
@@ -148,7 +148,7 @@ fn vote_counts(report: &StatusReport) -> bool {
 
 /// Advice for the case that the nodes whose votes count are not a majority.
 fn for_suspect_members(doubtful: &[NodeId], silent: &[NodeId]) -> String {
-    let runbook = "follow \"All machines were rolled back\" in docs/operations.md";
+    let runbook = "follow docs/operations/runbooks/machines-rolled-back.md";
     let doubtful = list(doubtful.iter().copied());
     let cause = format!(
         "node {doubtful} may be missing acknowledged writes, for example after its data directory was rolled back to \

@@ -208,7 +208,9 @@ fn suspect_majority_is_reported_as_one_problem() {
         "{step}"
     );
     assert!(
-        step.contains("cannot recover automatically; follow \"All machines were rolled back\""),
+        step.contains(
+            "cannot recover automatically; follow docs/operations/runbooks/machines-rolled-back.md"
+        ),
         "{step}"
     );
     // If the third node is down, it may be the one with the complete data.

@@ -1,5 +1,5 @@
 //! MCP servers stored as configs. Gateways read these configs directly, so their names and contents are part of the
-//! public contract (nacos-protocol.md, "AI").
+//! public contract (nacos-protocol.md, "AI registry").
 //!
 //! | content | group | Data ID |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! Gray versions: versions of a config that only some clients see (nacos-protocol.md, "Variants").
+//! Gray versions: versions of a config that only some clients see (nacos-protocol.md, "Gray versions").
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

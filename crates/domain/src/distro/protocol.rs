@@ -49,7 +49,7 @@ pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
 /// Time after which a starting node stops waiting for a peer with data, in milliseconds.
 const LOAD_MS: u64 = 5_000;
 /// Time for which readers must wait after a start if no other node has sent its records, in milliseconds. By then the
-/// clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "When something fails";
+/// clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "Failure handling";
 /// the Rust SDK takes 13 s).
 pub const REDO_MS: u64 = 15_000;
 

@@ -38,7 +38,7 @@ pub fn markdown() -> String {
 
 /// Renders a table of the restrictions on changes to each kind.
 pub fn limits_markdown() -> String {
-    let mut text = "| kind | approval rules hold | removable on a full disk | limit | at the limit |\n|---|---|---|---|---|\n".to_owned();
+    let mut text = "| kind | approval rules apply | removable on a full disk | limit | at the limit |\n|---|---|---|---|---|\n".to_owned();
     for &kind in StoredKind::ALL {
         let covered = match kind.approval_scope() {
             ApprovalScope::Yes => "yes",

@@ -1,5 +1,6 @@
-//! Validation of names and values, as in Nacos (nacos-protocol.md, "Limits"). Lengths are counted in characters. The
-//! Java server counts UTF-16 units, which only differ for characters outside the basic multilingual plane.
+//! Validation of names and values, as in Nacos (docs/reference/limits.md, "Names and sizes"). Lengths are counted in
+//! characters. The Java server counts UTF-16 units, which only differ for characters outside the basic multilingual
+//! plane.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 

@@ -2,8 +2,8 @@
 //!
 //! In Nacos, an HTTP client is identified by its address and has one instance per service. Registering in another
 //! cluster moves the instance, and a deregistration without a cluster removes it from any cluster (nacos-protocol.md,
-//! "Data"). In rnacos, the cluster is part of the instance key, because a gRPC connection may register the same address
-//! in several clusters. This module applies the Nacos rule to HTTP clients.
+//! "Data model"). In rnacos, the cluster is part of the instance key, because a gRPC connection may register the same
+//! address in several clusters. This module applies the Nacos rule to HTTP clients.
 
 use crate::model::{Endpoint, ServiceKey, address};
 
@@ -78,7 +78,7 @@ impl Registry {
     }
 
     /// Deregisters an instance for an HTTP client, even if this node does not know it. Registrations by gRPC
-    /// connections are kept (nacos-protocol.md, "When something fails"). If a tombstone must be written, it hides those
+    /// connections are kept (nacos-protocol.md, "Failure handling"). If a tombstone must be written, it hides those
     /// too; each affected connection, on any node, is then probed to confirm that its client is alive
     /// ([`RegistryEvent::Covered`]).
     pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {

@@ -12,7 +12,7 @@ impl Registry {
     ///
     /// Several connections may keep the same instance alive, and each deregisters independently: when an SDK switches
     /// to a new connection, it re-registers instances that the old connection still keeps alive (nacos-protocol.md,
-    /// "When something fails"). Therefore:
+    /// "Failure handling"). Therefore:
     ///
     /// 1. Registrations by other connections to this node are kept. Those connections are probed to confirm that their
     ///    client is alive ([`RegistryEvent::Covered`]), because an old connection of the same client may be half-open.

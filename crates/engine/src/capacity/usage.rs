@@ -47,7 +47,7 @@ impl LimitUsage {
     /// logged only once.
     pub fn notice(&self) -> Option<String> {
         let sentence = format!(
-            "over 80 % of the capacity for {} is in use: see docs/operations.md, \"Capacity\"",
+            "over 80 % of the capacity for {} is in use: see docs/operations/capacity.md",
             self.of
         );
         (self.of != LimitUsage::ANSWERS && self.fraction_used() > WARNING_THRESHOLD).then_some(sentence)

@@ -67,7 +67,7 @@ impl fmt::Display for Divergence {
             write!(
                 f,
                 ", and neither version has a majority: all nodes continue to serve. Start the members that are down; \
-                 if there is still no majority, see \"Nodes hold different data\" in docs/operations.md"
+                 if there is still no majority, see docs/operations/runbooks/data-divergence.md"
             )
         }
     }

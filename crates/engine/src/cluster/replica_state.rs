@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Whether a node's copy of the replicated state is up to date (docs/operations.md, "A degraded cluster").
+/// Whether a node's copy of the replicated state is up to date (docs/operations/degraded-cluster.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReplicaState {

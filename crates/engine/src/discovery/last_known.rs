@@ -1,7 +1,7 @@
 //! Saves this node's records to a file, so that it can serve reads soon after a restart.
 //!
 //! After a single node restarts, only its clients know the instances, and they take seconds to notice and register
-//! again (nacos-protocol.md, "When something fails"; up to 30 s for the Python SDK). This node therefore appends its
+//! again (nacos-protocol.md, "Failure handling"; up to 30 s for the Python SDK). This node therefore appends its
 //! changes to a file shortly after making them, in the format that a peer would receive. After a restart they are
 //! treated as replicas of a failed node's records: they are retained for the grace period, and anything that a client
 //! reports overrides them. In a cluster they are not served until clients have had time to register again, because

@@ -39,7 +39,7 @@ impl DiscoveryState {
 }
 
 impl Discovery {
-    /// Returns the response to a query, in the JSON format of nacos-protocol.md, "The JSON of a service". Cached bytes
+    /// Returns the response to a query, in the JSON format of nacos-protocol.md, "Service JSON". Cached bytes
     /// are returned while the service is unchanged.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Bytes {
         self.list(service, filter, form).into_bytes()

@@ -521,7 +521,7 @@ pub(super) fn host<'a>(
 }
 
 /// The ID of an instance: `ip#port#cluster#group@@service`, or `number#cluster#group@@service` if its metadata selects
-/// the `snowflake` generator (nacos-protocol.md, "Metadata with a meaning").
+/// the `snowflake` generator (nacos-protocol.md, "Reserved metadata").
 ///
 /// The number is a hash of the instance's address and service, not a real snowflake ID built from a timestamp and a
 /// counter. It is therefore the same on every node and after every restart without being stored. Users of such IDs rely

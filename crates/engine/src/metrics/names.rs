@@ -1,4 +1,4 @@
-//! Name, type and description of every metric. The table in docs/metrics.md is generated from this file.
+//! Name, type and description of every metric. The table in docs/reference/metrics.md is generated from this file.
 
 /// Type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -188,7 +188,7 @@ families! {
     NAMING_SUBSCRIBERS_REFUSED = Counter "rnacos_naming_subscriptions_refused_total" "Subscriptions rejected because the limit was reached.";
     NAMING_PUSH_DELAY = Histogram "rnacos_naming_push_delay_seconds" "Time from a service change on this node to its push.";
     NAMING_PUSH_COST = Histogram "rnacos_naming_push_cost_seconds" "Time from the push of a service to its acknowledgement.";
-    DNS_QUESTIONS = Counter "rnacos_dns_questions_total" "Messages received on the DNS port, by `transport` and `result`. docs/dns.md explains the results.";
+    DNS_QUESTIONS = Counter "rnacos_dns_questions_total" "Messages received on the DNS port, by `transport` and `result`. docs/reference/dns.md explains the results.";
     DNS_CONNECTIONS = Gauge "rnacos_dns_connections" "Open TCP connections to the DNS port.";
     DNS_EVICTED = Counter "rnacos_dns_connections_evicted_total" "TCP connections to the DNS port that were evicted to accept new ones.";
     NACOS_MONITOR = Gauge "nacos_monitor" "Metrics of this node under their Nacos names (labels `module` and `name`), for Nacos dashboards.";

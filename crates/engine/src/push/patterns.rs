@@ -9,7 +9,8 @@ use std::collections::{BTreeSet, HashMap};
 
 use domain::model::{Named, NamespaceId};
 
-/// Maximum number of matches per pattern (nacos-protocol.md, "Limits"). Clients are not notified of additional ones.
+/// Maximum number of matches per pattern (docs/reference/limits.md, "Names and sizes"). Clients are not notified of
+/// additional ones.
 pub const MATCHES_MAX: usize = 500;
 
 /// Maximum number of distinct patterns on a node. Additional ones are rejected.

@@ -73,7 +73,7 @@ pub(super) fn read(sources: &mut Sources) -> Company {
         with_passwords: sources.take(PASSWORD_LOGIN, value::boolean, || true),
     };
     if !company.with_passwords && !company.is_used() {
-        let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/logins.md)";
+        let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
         sources.report_error(PASSWORD_LOGIN, expected);
     }
     company

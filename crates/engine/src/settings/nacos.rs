@@ -55,7 +55,7 @@ impl NacosVariableReport {
 }
 
 const DATABASE_ADVICE: &str = "this server stores all data in its data directory and does not use that database. To import the data, run \
-     `rnacos import mysql URL` (docs/migration.md, \"From Nacos\")";
+     `rnacos import mysql URL` (docs/guides/migrate-from-nacos.md)";
 const IDENTITY_ADVICE: &str = "not needed between rnacos nodes. For scripts, set RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
 const VARIABLES: &[Variable] = &[
@@ -117,14 +117,14 @@ const VARIABLES: &[Variable] = &[
         asks: |text| !text.eq_ignore_ascii_case("nacos"),
         instead: &["RNACOS_LDAP_URL", "RNACOS_OIDC_ISSUER"],
         effect: Effect::Warned,
-        advice: "users log in with local accounts, or with SSO and LDAP accounts as described in docs/logins.md",
+        advice: "users log in with local accounts, or with SSO and LDAP accounts as described in docs/guides/sso.md and docs/guides/ldap.md",
     },
     Variable {
         names: &["NACOS_CORE_AUTH_LDAP_URL", "NACOS_PLUGIN_AUTH_LDAP_URL"],
         asks: is_set,
         instead: &["RNACOS_LDAP_URL"],
         effect: Effect::Warned,
-        advice: "set RNACOS_LDAP_URL. docs/logins.md lists the replacement for each LDAP setting",
+        advice: "set RNACOS_LDAP_URL. docs/guides/ldap.md lists the replacement for each LDAP setting",
     },
     Variable {
         names: &[
@@ -134,7 +134,7 @@ const VARIABLES: &[Variable] = &[
         asks: is_set,
         instead: &["RNACOS_OIDC_ISSUER"],
         effect: Effect::Warned,
-        advice: "set RNACOS_OIDC_ISSUER. docs/logins.md lists the replacement for each OIDC setting",
+        advice: "set RNACOS_OIDC_ISSUER. docs/guides/sso.md lists the replacement for each OIDC setting",
     },
     Variable {
         names: &["NACOS_SERVERS"],
@@ -290,7 +290,7 @@ fn spellings(name: &str) -> [String; 3] {
     [name.to_owned(), small, dotted]
 }
 
-/// Renders the variables as a Markdown table, for docs/settings.md.
+/// Renders the variables as a Markdown table, for docs/reference/settings.md.
 pub fn nacos_markdown() -> String {
     let mut text = String::from("| Variable of the images of Nacos | Reason, or replacement |\n|---|---|\n");
     for same in VARIABLES.chunk_by(|one, next| one.advice == next.advice) {

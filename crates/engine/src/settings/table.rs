@@ -1,5 +1,5 @@
 //! The single definition of every setting: its names, default and description. `--help`, `--print-settings`, the check
-//! for unknown names and the tables in docs/settings.md are generated from these rows.
+//! for unknown names and the tables in docs/reference/settings.md are generated from these rows.
 
 /// One setting.
 #[derive(Clone, Copy, Debug)]
@@ -743,7 +743,7 @@ pub const SETTINGS: &[Setting] = &[
         "URL",
         "none: LDAP is disabled",
         "URL of the LDAP server, such as `ldaps://ldap.example.com`. Separate multiple servers of the same directory \
-         with commas. See [logins.md](logins.md) for all LDAP settings.",
+         with commas. See [the LDAP guide](../guides/ldap.md) for all LDAP settings.",
     ),
     row(
         EXTERNAL_AUTH,
@@ -896,7 +896,7 @@ pub const SETTINGS: &[Setting] = &[
         "URL",
         "none: OIDC is disabled",
         "Issuer URL of the OpenID Connect identity provider, exactly as in its `issuer` field. See \
-         [logins.md](logins.md) for the settings of several providers.",
+         [the SSO guide](../guides/sso.md) for the settings of several providers.",
     ),
     row(
         EXTERNAL_AUTH,
@@ -1284,7 +1284,7 @@ pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
     ),
     unsupported(
         "RNACOS_MCP_HTTP_TIMEOUT_SECOND",
-        "the server lists MCP servers (docs/ai.md), but does not call their tools",
+        "the server lists MCP servers (docs/guides/ai-registry.md), but does not call their tools",
     ),
 ];
 
@@ -1293,7 +1293,7 @@ pub fn find(name: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.name == name)
 }
 
-/// Renders the settings as Markdown, for docs/settings.md: a section with a table for each group.
+/// Renders the settings as Markdown, for docs/reference/settings.md: a section with a table for each group.
 pub fn markdown() -> String {
     let mut text = String::new();
     let mut group = "";

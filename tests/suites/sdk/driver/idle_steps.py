@@ -78,7 +78,7 @@ def kill_node(site):
 
 
 def restore(site):
-    """All nodes lose their data. The cluster is restored from a backup, as docs/backup.md describes."""
+    """All nodes lose their data. The cluster is restored from a backup, as docs/operations/restore.md describes."""
     first, *others = site.cluster.nodes
     backup = os.path.join(site.cluster.scratch, "cluster.backup")
     command(first, "backup", backup)

@@ -182,7 +182,8 @@ impl World {
             Side::Theirs => self.nacos.visible_instance(&one.endpoint),
             Side::Ours => self.cluster.visible_instance(&one.endpoint),
         };
-        // The sync worker cannot distinguish this from an expiring edit; docs/following.md documents the limitation.
+        // The sync worker cannot distinguish this from an expiring edit; docs/guides/sync-behavior.md documents the
+        // limitation.
         let is_unclear = side == Side::Theirs && self.nacos.loses_edit(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;

@@ -226,7 +226,7 @@ fn change_adds_at_most_one_instance_to_client_subset() {
 /// The services that exist, with the ports of their instances.
 type Model = BTreeMap<ServiceKey, BTreeSet<u16>>;
 
-/// Returns all names of a service in order of precedence, as specified in docs/dns.md.
+/// Returns all names of a service in order of precedence, as specified in docs/guides/dns.md.
 fn names_of(key: &ServiceKey) -> [Option<String>; 3] {
     let (name, group, namespace) = (key.name(), key.group(), key.namespace_id());
     let names = [
