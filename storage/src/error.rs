@@ -115,7 +115,7 @@ pub enum OpenError {
     /// The directory contains r-nacos data.
     #[error(
         "{folder} contains r-nacos data ({file}) and was not modified; set RNACOS_DATA_DIR to an empty directory, \
-         start the server, and run `rnacos import r-nacos {folder}` (docs/migration.md)"
+         start the server, and run `rnacos import r-nacos {folder}` (docs/guides/migrate-from-r-nacos.md)"
     )]
     ForeignFolder {
         /// The data directory.
@@ -127,7 +127,7 @@ pub enum OpenError {
     #[error(
         "{folder} contains files that do not belong to rnacos ({files}) and was not modified; set RNACOS_DATA_DIR to \
          an empty directory. To import Nacos data, use `rnacos import nacos URL` or `rnacos import mysql` \
-         (docs/migration.md)"
+         (docs/guides/migrate-from-nacos.md)"
     )]
     NotEmpty {
         /// The data directory.
@@ -235,9 +235,9 @@ pub enum OpenError {
     },
     /// The directory contains data, but neither a FORMAT file nor a mark.
     #[error(
-        "{folder} contains data ({what}) but neither a FORMAT file nor a valid mark file; nothing was changed; if \
-         losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the missing files from \
-         a backup of this node"
+        "{folder} contains data ({what}) but neither a FORMAT file nor a valid log checkpoint file (`mark`); nothing \
+         was changed; if losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the \
+         missing files from a backup of this node"
     )]
     UnknownData {
         /// The data directory.
@@ -247,8 +247,9 @@ pub enum OpenError {
     },
     /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is complete.
     #[error(
-        "the mark file in {folder} is missing or corrupt, so the last log entries may have been lost; nothing was \
-         changed; this node is the only voter: run `rnacos recover accept-loss` to continue with the current log"
+        "the log checkpoint file (`mark`) in {folder} is missing or corrupt, so the last log entries may have been \
+         lost; nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to continue with \
+         the current log"
     )]
     MarkLost {
         /// The data directory.
@@ -296,7 +297,7 @@ pub enum OpenError {
     },
     /// Essential rows are corrupt. Without them, the remaining state would be incorrect or unsafe.
     #[error(
-        "state table {table} is corrupt, and its rows cannot be discarded (docs/storage-format.md); the state was \
+        "state table {table} is corrupt, and its rows cannot be discarded (docs/internals/storage-format.md); the state was \
          not changed: replace the corrupt file with an intact copy, or restore a backup"
     )]
     NoSalvage {

@@ -1,4 +1,4 @@
-"""Tests the alarms of docs/operations.md. README.md in this folder explains how."""
+"""Tests the alarms of docs/reference/alerts.md. README.md in this folder explains how."""
 
 import argparse
 import re
@@ -36,7 +36,8 @@ def test(fault: Callable[[Lab], None], lab: Lab) -> bool:
         with lab:
             fault(lab)
     except Skipped as why:
-        print(f"  SKIPPED: {why}", flush=True)
+        print(f"  FAILED: could not run: {why}", flush=True)
+        return False
     except (Unexpected, TimeoutError, RuntimeError, subprocess.SubprocessError) as error:
         print(f"  FAILED: {error}; logs: {lab.folder}", flush=True)
         return False

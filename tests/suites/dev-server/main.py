@@ -1,4 +1,4 @@
-"""Runs the examples for JUnit, Go and pytest of docs/dev-server.md exactly as they stand there.
+"""Runs the examples for JUnit, Go and pytest of docs/guides/dev-server.md exactly as they stand there.
 
 Each must pass its one test, and leave no data folder. The SDKs are those of `tests/suites/sdk/run`.
 """
@@ -18,7 +18,7 @@ sys.path.insert(0, str(ROOT / "tests/suites/sdk/driver"))
 
 import sdks  # noqa: E402
 
-PAGE = ROOT / "docs/dev-server.md"
+PAGE = ROOT / "docs/guides/dev-server.md"
 WITHIN = 600
 
 
@@ -94,8 +94,7 @@ def main() -> int:
             try:
                 wrong = run(language, options.server.resolve(), options.build.resolve(), Path(folder))
             except sdks.Skipped as reason:
-                print(f"{language:7} SKIPPED {reason}", flush=True)
-                continue
+                wrong = f"could not run: {reason}"
         print(f"{language:7} {'FAILED ' + wrong if wrong else 'ok'}", flush=True)
         failed |= bool(wrong)
     return int(failed)

@@ -72,7 +72,7 @@ cluster 000000000000000000000000000000ab: leader node 1, term 7, committed 40
 ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 1   node-1:9848  leader    7     41    40         40       0    ok     ok
 2   node-2:9848  follower  7     41    40         38       2    ok     suspect since boot 4
-3   node-3:9848  learner   -     -     -          -        -    low    unreachable from here, the leader hears it
+3   node-3:9848  learner   -     -     -          -        -    low    unreachable from here, but connected to the leader
 
 ! node 2 may have lost acknowledged writes and does not count toward the quorum until a leader has resynchronized it; \
 if that does not happen, run `rnacos recover inspect` on that node
@@ -208,7 +208,9 @@ fn suspect_majority_is_reported_as_one_problem() {
         "{step}"
     );
     assert!(
-        step.contains("cannot recover automatically; follow \"All machines were rolled back\""),
+        step.contains(
+            "cannot recover automatically; follow docs/operations/runbooks/machines-rolled-back.md"
+        ),
         "{step}"
     );
     // If the third node is down, it may be the one with the complete data.

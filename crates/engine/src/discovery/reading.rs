@@ -39,7 +39,7 @@ impl DiscoveryState {
 }
 
 impl Discovery {
-    /// Returns the response to a query, in the JSON format of nacos-protocol.md, "The JSON of a service". Cached bytes
+    /// Returns the response to a query, in the JSON format of nacos-protocol.md, "Service JSON". Cached bytes
     /// are returned while the service is unchanged.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Bytes {
         self.list(service, filter, form).into_bytes()
@@ -95,7 +95,7 @@ impl Discovery {
         Some((state, self.get_or_render(found)))
     }
 
-    /// Services whose instance lists are at least [`super::WIDE_BYTES`], with their sizes. A size is only known once a
+    /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only known once a
     /// client of this node has read the list.
     pub fn oversized_services(&self) -> Vec<(ServiceKey, usize)> {
         self.lock().answers.wide.all()
