@@ -15,9 +15,11 @@ from typing import Protocol
 
 import roundtrip
 import server
+from compatibility import runner
 from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
 from mock.serving import Mock
+from mock.versions import NACOS_2_5, NACOS_3_0, Version
 from nodes import Cluster, Said
 from registry import Registry
 
@@ -45,7 +47,7 @@ SCRIPTS: list[Script] = [following, checking, importing, exporting]
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("single faults of a move")
-    group.add_argument("--mock", action="store_true", help="run their cases against mocks of Nacos 2.5 and 3.0")
+    group.add_argument("--mock", action="store_true", help="run all cases against mocks of Nacos")
     group.add_argument("--case", metavar="NAMES", help="these cases, comma separated, or `all`; with --mock or --nacos")
     group.add_argument("--round-trip", action="store_true", help="only the migration and the way back under a workload")
     group.add_argument("--workload-seed", type=int, default=1, metavar="N", help="seed of that workload")
@@ -64,11 +66,16 @@ def run(options: argparse.Namespace) -> int:
     if bool(options.nacos) == options.mock:
         raise SystemExit("the cases need either --mock or --nacos URL")
     binary, names = options.server.resolve(), [] if options.case in (None, "all") else options.case.split(",")
+    known = {case.__name__ for script in SCRIPTS for case in script.CASES} | set(runner.NAMES if options.mock else [])
+    if unknown := set(names) - known:
+        raise SystemExit(f"there is no case {', '.join(sorted(unknown))}")
     if options.mock:
-        with ThreadPoolExecutor(1) as thread:
-            trip = None if names else thread.submit(round_trip_with_mock, binary, options.workload_seed)
-            failed = 0 if options.round_trip else against_mocks(binary, names)
-            failed += trip.result() if trip else 0
+        # The scenes and the round trip mostly wait, so all parts run at the same time.
+        parts = [] if names else [partial(round_trip_with_mock, binary, options.workload_seed)]
+        if not options.round_trip:
+            parts += [partial(against_mocks, binary, names), partial(runner.run, binary, names)]
+        with ThreadPoolExecutor(len(parts)) as threads:
+            failed = sum(threads.map(lambda part: part(), parts))
     elif options.round_trip:
         failed = round_trip_with_real(binary, options, login)
     else:
@@ -78,7 +85,7 @@ def run(options: argparse.Namespace) -> int:
 
 
 def round_trip_with_mock(binary: Path, seed: int) -> int:
-    with Mock(2, TOKEN_TTL_S) as mock:
+    with Mock(NACOS_2_5, TOKEN_TTL_S) as mock:
         failed = roundtrip.against_mock(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), seed)
     for gap in sorted(mock.nacos.gaps):
         print(f"round trip: FAILED: the mock cannot answer {gap}", flush=True)
@@ -101,16 +108,16 @@ def round_trip_with_real(binary: Path, options: argparse.Namespace, login: tuple
 def against_mocks(binary: Path, names: list[str]) -> int:
     """Runs all scenes at once, each with a mock of each version. Returns the number of failures."""
 
-    def with_mock(major: int, script: Script) -> int:
-        with Mock(major, TOKEN_TTL_S) as mock:
-            failed = play(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), f"mock {major}", script, names)
+    def with_mock(version: Version, script: Script) -> int:
+        with Mock(version, TOKEN_TTL_S) as mock:
+            failed = play(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), f"mock {version}", script, names)
         for gap in sorted(mock.nacos.gaps):
-            print(f"mock {major}: FAILED: it cannot answer {gap}", flush=True)
+            print(f"mock {version}: FAILED: it cannot answer {gap}", flush=True)
         return failed + len(mock.nacos.gaps)
 
-    runs = [(major, script) for script in chosen(names) for major in (2, 3)]
-    with ThreadPoolExecutor(len(runs)) as threads:
-        return sum(threads.map(with_mock, *zip(*runs)))
+    runs = [(version, script) for script in chosen(names) for version in (NACOS_2_5, NACOS_3_0)]
+    with ThreadPoolExecutor(len(runs) or 1) as threads:
+        return sum(threads.map(lambda run: with_mock(*run), runs))
 
 
 def against_real(binary: Path, nacos: Registry, names: list[str]) -> int:
@@ -119,8 +126,6 @@ def against_real(binary: Path, nacos: Registry, names: list[str]) -> int:
 
 
 def chosen(names: list[str]) -> list[Script]:
-    if unknown := set(names) - {case.__name__ for script in SCRIPTS for case in script.CASES}:
-        raise SystemExit(f"there is no case {', '.join(sorted(unknown))}")
     return [script for script in SCRIPTS if not names or any(case.__name__ in names for case in script.CASES)]
 
 

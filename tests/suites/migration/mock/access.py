@@ -17,11 +17,11 @@ def password_hash(password: str) -> str:
 
 
 class Access:
-    def __init__(self, major: int, token_ttl_s: int) -> None:
-        self.major, self.token_ttl_s = major, token_ttl_s
-        self.passwords = {ADMIN: ADMIN_PASSWORD}
+    def __init__(self, major: int, token_ttl_s: int, is_enabled: bool) -> None:
+        self.major, self.token_ttl_s, self.is_enabled = major, token_ttl_s, is_enabled
+        self.passwords = {ADMIN: ADMIN_PASSWORD} if is_enabled else {}
         # Role and user.
-        self.roles = [(ADMIN_ROLE, ADMIN)]
+        self.roles = [(ADMIN_ROLE, ADMIN)] if is_enabled else []
         # Role, resource and action.
         self.permissions: list[tuple[str, str, str]] = []
         # User and end.

@@ -11,19 +11,22 @@ from .grpc import HANDLERS
 from .pair import Pair
 from .routing import ROUTES
 from .serving import Mock
+from .versions import NACOS_2_2, NACOS_2_4, NACOS_2_5, NACOS_3_0, Version
 
-TOKEN_TTL_S = 18_000
 
-
-def major_version(nacos: Http) -> int:
-    return 3 if nacos.ask("GET", "/v3/admin/core/state", {}).status == 200 else 2
+def closest_version(nacos: Http) -> Version:
+    if nacos.ask("GET", "/v3/admin/core/state", {}).status == 200:
+        return NACOS_3_0
+    number = nacos.ask("GET", "/v1/console/server/state", {}).json()["version"]
+    return {"2.2": NACOS_2_2, "2.4": NACOS_2_4}.get(number[:3], NACOS_2_5)
 
 
 def compare_with(url: str, user: str, password: str) -> int:
     """Returns the number of differences. The real server must require logins, and run on this machine."""
     real = Http(url, user, password)
-    major = major_version(real)
-    with Mock(major, TOKEN_TTL_S) as mock:
+    version = closest_version(real)
+    major = version.major
+    with Mock(version) as mock:
         stand_in = Http(mock.url, ADMIN, ADMIN_PASSWORD)
 
         def run(script: Callable[[Pair], None]) -> Pair:

@@ -1,4 +1,4 @@
-"""Configs with their beta variants, and the encryption plugin."""
+"""Configs with their beta versions and their history, and the encryption plugin."""
 
 import hashlib
 import itertools
@@ -55,6 +55,18 @@ class Config:
             return self.content
 
 
+@dataclass
+class Change:
+    """A row of the history. The mock records no changes of beta versions."""
+
+    id: int
+    # I, U or D: insert, update or delete.
+    operation: str
+    # The new config for an insert, and otherwise the previous one.
+    config: Config
+    at_ms: int = field(default_factory=now_ms)
+
+
 def scramble(data: bytes, data_key: str) -> bytes:
     """Stands in for AES. It is its own inverse."""
     return bytes(a ^ b for a, b in zip(data, hashlib.shake_128(data_key.encode()).digest(len(data))))
@@ -66,8 +78,14 @@ class Configs:
         self.betas: dict[ConfigKey, Config] = {}
         self.on_changed = on_changed
         self.ids = itertools.count(1)
+        self.history: list[Change] = []
+        # A change by another client. It is applied once, immediately before the next publish.
+        self.concurrent_change: Config | None = None
 
-    def publish(self, new: Config, expected_md5: str) -> None:
+    def publish(self, new: Config, expected_md5: str = "") -> None:
+        if concurrent := self.concurrent_change:
+            self.concurrent_change = None
+            self.publish(concurrent)
         if new.key.data_id.startswith(ENCRYPTED) and not new.data_key:
             new.data_key = secrets.token_hex(8)
             new.content = scramble(new.content.encode(), new.data_key).hex()
@@ -83,12 +101,19 @@ class Configs:
                 name: old.attributes[name] for name in ("appName", "configTags") if name in old.attributes
             } | new.attributes
         table[new.key] = new
+        if not new.beta_ips:
+            self.record("U" if old else "I", old or new)
         if not old or (old.md5, old.beta_ips) != (new.md5, new.beta_ips):
             self.on_changed(new.key)
 
     def remove(self, key: ConfigKey, is_beta: bool) -> None:
-        if (self.betas if is_beta else self.formal).pop(key, None):
+        if old := (self.betas if is_beta else self.formal).pop(key, None):
+            if not is_beta:
+                self.record("D", old)
             self.on_changed(key)
+
+    def record(self, operation: str, config: Config) -> None:
+        self.history.append(Change(len(self.history) + 1, operation, config))
 
     def served(self, key: ConfigKey, ip: str) -> Config | None:
         beta = self.betas.get(key)

@@ -62,7 +62,8 @@ def answer(nacos: Nacos, connection: Connection, asked: Payload) -> Payload:
     kind, handler, empty = HANDLERS[asked.kind]
     try:
         # Each request carries a token. Subscriptions go on after it has expired.
-        nacos.access.permit_admin(nacos.access.user_of(asked.headers.get("accessToken", "")))
+        if nacos.access.is_enabled:
+            nacos.access.permit_admin(nacos.access.user_of(asked.headers.get("accessToken", "")))
         return Payload(kind, success | empty | handler(nacos, connection, asked.body))
     except Denied as refusal:
         return Payload(kind, empty | failure(500, 403, refusal.shown_by(nacos.major)))

@@ -19,6 +19,7 @@ SETTLE_S = 0.8
 OWN_VALUES = {
     *("id", "requestId", "accessToken", "tokenTtl", "password", "clientPort", "remotePort"),
     *("timestamp", "lastRefTime", "createTime", "modifyTime", "lastModified", "lastUpdatedTime"),
+    "lastModifiedTime",
 }
 COMPARED_HEADERS = ("config-type", "content-md5", "encrypted-data-key")
 

@@ -7,6 +7,7 @@ from typing import Any
 from .configs import Config, ConfigKey
 from .refusal import Refusal, Uncaught
 from .routing import Answer, Request, route
+from .versions import R_NACOS
 from .views import config_for_sdk
 
 # The address from which the mock is asked.
@@ -34,10 +35,15 @@ def publish(request: Request) -> Any:
     names = {name: name for name in ("appName", "desc", "use", "effect", "schema")}
     names["config_tags" if request.api == 1 else "configTags"] = "configTags"
     attributes = {name: request.params[given] for given, name in names.items() if given in request.params}
-    key, content, data_key = key_of(request), request.need("content"), request.get("encryptedDataKey")
-    new = Config(key, content, data_key, request.get("type"), request.user, attributes)
-    new.beta_ips = request.headers.get("betaips", "")
-    request.nacos.configs.publish(new, request.headers.get("casmd5", ""))
+    new = Config(key_of(request), request.need("content"), "", request.get("type"), request.user, attributes)
+    version, expected_md5 = request.nacos.version, ""
+    if version.has_cas_and_data_keys:
+        new.data_key, expected_md5 = request.get("encryptedDataKey"), request.headers.get("casmd5", "")
+    if version == R_NACOS:
+        new.attributes = {"desc": request.get("desc")}
+    else:
+        new.beta_ips = request.headers.get("betaips", "")
+    request.nacos.configs.publish(new, expected_md5)
     return True
 
 
@@ -63,12 +69,14 @@ def read(request: Request) -> Any:
         beta = configs.betas.get(key)
         shown = beta and row(beta) | {"type": None, "betaIps": beta.beta_ips}
         return {"code": 200, "message": "query beta ok", "data": shown}
-    if request.get("show") == "all":
+    if request.get("show") == "all" and request.nacos.version != R_NACOS:
         config = configs.formal.get(key)
         return row(config) | details(config, "desc", "use", "effect", "schema", "configTags") if config else ""
     config = configs.served(key, CALLER)
     if not config:
         return Answer("config data not exist\n", 404)
+    if request.nacos.version == R_NACOS:
+        return Answer(config.content, headers={"Content-MD5": config.md5})
     headers = {"Config-Type": config.type, "Content-MD5": config.md5, "Encrypted-Data-Key": config.data_key}
     return Answer(config.plain, headers=headers)
 

@@ -8,7 +8,8 @@ from .routing import Request, route
 
 @route("open", "GET /v1/console/server/state", "GET /v3/admin/core/state")
 def state(request: Request) -> Any:
-    return {"version": request.nacos.version, "auth_enabled": "true", "startup_mode": "standalone"}
+    has_logins = str(request.nacos.access.is_enabled).lower()
+    return {"version": request.nacos.version.number, "auth_enabled": has_logins, "startup_mode": "standalone"}
 
 
 @route("open", "GET /v1/console/health/readiness", "GET /v3/admin/core/state/readiness")

@@ -75,6 +75,19 @@ def betas(pair: Pair) -> None:
     pair.ask(f"GET {path}", beta)
 
 
+def history(pair: Pair) -> None:
+    config, path = named(pair, "revised"), pair.either("/v1/cs/history", "/v3/admin/cs/history")
+    for content in "1", "2":
+        publish(pair, config, content, type="yaml", desc="prices", config_tags="a", configTags="a")
+    pair.ask(config_route(pair, "DELETE"), config)
+    listing, wanted = path + pair.either("", "/list"), config | PAGE | {"search": "accurate"}
+    pair.ask(f"GET {listing}", wanted)
+    pages = [side.ask("GET", listing, wanted).json() for side in pair.sides]
+    ids = [[row["id"] for row in page.get("data", page)["pageItems"]] for page in pages]
+    for number in [*zip(*ids), "999999999"]:
+        pair.ask(f"GET {path}", config | {"nid": number})
+
+
 def encryption(pair: Pair) -> None:
     """Needs a plugin for the algorithm `aes`. Keys are random, so the check is where each value appears."""
     config, copy, links = named(pair, "cipher-aes-a"), named(pair, "cipher-aes-b"), pair.connect("config")
@@ -194,4 +207,4 @@ def other_version(pair: Pair) -> None:
         pair.ask("GET /v1/cs/configs", named(pair, "none") | more, lambda found: found["status"])
 
 
-SCRIPTS = [configs, betas, encryption, listening, namespaces, logins, other_version]
+SCRIPTS = [configs, betas, history, encryption, listening, namespaces, logins, other_version]

@@ -8,16 +8,21 @@ import threading
 import traceback
 from collections.abc import Callable
 from typing import Any, Self
-from urllib.parse import parse_qsl
+from urllib.parse import parse_qsl, urlsplit
 
 import server
 
 from . import grpc, health, web
 from .routing import Request
 from .state import Nacos
+from .versions import Version
 
 # Tomcat drops all parameters of a larger form.
 FORM_BYTES_MAX = 2 << 20
+# The default of Nacos.
+TOKEN_TTL_S = 18_000
+# A port notices its shutdown within this time.
+POLL_S = 0.1
 
 
 class Port(socketserver.ThreadingTCPServer):
@@ -43,7 +48,8 @@ def serve_http(nacos: Nacos, peer: socket.socket) -> None:
             fields = (line.decode().partition(":") for line in iter(lambda: reader.readline().strip(), b""))
             headers = {name.lower(): value.strip() for name, _, value in fields}
             form = reader.read(int(headers.get("content-length", 0))).decode()
-            path, _, query = target.partition("?")
+            # A request to a proxy has an absolute URL. The mock answers it itself.
+            _, _, path, query, _ = urlsplit(target)
             params = dict(parse_qsl(f"{query}&{form if len(form) <= FORM_BYTES_MAX else ''}", keep_blank_values=True))
             with nacos.lock:
                 answer = web.answer(Request(nacos, method, path.removeprefix("/nacos"), params, headers))
@@ -58,15 +64,21 @@ def serve_http(nacos: Nacos, peer: socket.socket) -> None:
 class Mock:
     """Serves until the `with` block ends."""
 
-    def __init__(self, major: int, token_ttl_s: int) -> None:
-        self.nacos = Nacos(major, token_ttl_s)
+    def __init__(
+        self, version: Version, token_ttl_s: int = TOKEN_TTL_S, requires_login: bool = True, has_grpc: bool = True
+    ) -> None:
+        self.nacos = Nacos(version, token_ttl_s, requires_login)
         port = server.free_port()
         self.url = f"http://{server.HOST}:{port}"
-        self.ports = [Port(port, self.nacos, serve_http), Port(port + server.GRPC_OFFSET, self.nacos, grpc.serve)]
+        self.ports = [Port(port, self.nacos, serve_http)]
+        if has_grpc:
+            self.ports.append(Port(port + server.GRPC_OFFSET, self.nacos, grpc.serve))
         self.ended = threading.Event()
 
     def __enter__(self) -> Self:
-        for work in [*(port.serve_forever for port in self.ports), self.keep_time, self.check_health]:
+        for port in self.ports:
+            threading.Thread(target=port.serve_forever, args=[POLL_S], daemon=True).start()
+        for work in self.keep_time, self.check_health:
             threading.Thread(target=work, daemon=True).start()
         return self
 

@@ -11,6 +11,7 @@ from .configs import ConfigKey, Configs
 from .http2 import Link
 from .naming import Naming, ServiceKey
 from .payload import Payload
+from .versions import Version
 from .views import service_info
 
 RESPONSE_HEADERS = {":status": "200", "content-type": "application/grpc"}
@@ -63,13 +64,12 @@ class Connection:
 class Nacos:
     """Whoever uses it holds `lock`."""
 
-    def __init__(self, major: int, token_ttl_s: int) -> None:
-        self.major = major
-        self.version = {2: "2.5.1", 3: "3.0.3"}[major]
+    def __init__(self, version: Version, token_ttl_s: int, requires_login: bool) -> None:
+        self.version, self.major = version, version.major
         self.lock = threading.Lock()
         self.naming = Naming(self.tell_subscribers)
         self.configs = Configs(self.tell_listeners)
-        self.access = Access(major, token_ttl_s)
+        self.access = Access(self.major, token_ttl_s, requires_login)
         # Name and description of those that somebody has created. Configs and services can be in any namespace.
         self.namespaces: dict[str, tuple[str, str | None]] = {}
         self.connections: dict[str, Connection] = {}

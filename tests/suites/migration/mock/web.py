@@ -3,9 +3,18 @@
 import html
 import json
 
-from . import routes_access, routes_clients, routes_configs, routes_instances, routes_server, routes_services  # noqa: F401
+from . import (  # noqa: F401
+    routes_access,
+    routes_clients,
+    routes_configs,
+    routes_history,
+    routes_instances,
+    routes_server,
+    routes_services,
+)
 from .refusal import TITLES, Denied, Refusal, Uncaught
 from .routing import ROUTES, Answer, Request, Right, error_page
+from .versions import R_NACOS, R_NACOS_ROUTES
 
 # Routes that rnacos asks for, and that Nacos 3.0 does not have. Any other unknown route is a gap in the mock.
 ABSENT_IN_3 = (
@@ -15,13 +24,18 @@ ABSENT_IN_3 = (
     "GET /v3/admin/cs/config/names",
     "GET /v3/console/rnacos/follow/site",
     "GET /v3/console/rnacos/namespaces/holdings",
+    "GET /v3/console/rnacos/namespaces",
+    "POST /v3/admin/cs/config/batch",
+    "POST /v3/admin/cs/config/rights",
+    "POST /v3/admin/rnacos/releases",
 )
 METADATA_CHARS_MAX = 1024
 
 
 def answer(request: Request) -> Answer:
     line, major = f"{request.method} {request.path}", request.nacos.major
-    if major == 2 and request.path.startswith("/v3/"):
+    is_absent = request.nacos.version == R_NACOS and line not in R_NACOS_ROUTES
+    if is_absent or (major == 2 and request.path.startswith("/v3/")):
         return error_page(request, 404, "No message available")
     found = ROUTES.get(line)
     if not found:
@@ -46,9 +60,9 @@ def answer(request: Request) -> Answer:
 
 
 def permit(request: Request, right: Right) -> None:
-    if right == "open":
-        return
     access = request.nacos.access
+    if right == "open" or not access.is_enabled:
+        return
     token = request.headers.get("authorization", "").removeprefix("Bearer ") or request.get("accessToken")
     request.user = access.user_of(token)
     if right == "admin":

@@ -1,0 +1,40 @@
+"""Runs each case with each of its server versions, and prints the results."""
+
+import subprocess
+import tempfile
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from commands import must
+from mock.versions import Version
+
+from . import remote_commands, transfers
+from .fixture import Case, Fixture
+
+CASES = remote_commands.CASES | transfers.CASES
+NAMES = [case.__name__ for case in CASES]
+
+
+def run(binary: Path, names: list[str]) -> int:
+    """Runs the named cases, or all, and returns the number of failures. One runs at a time, to limit the CPU load."""
+    chosen = [case for case in CASES if not names or case.__name__ in names]
+    return sum(not passes(binary, case, version) for case in chosen for version in CASES[case])
+
+
+def passes(binary: Path, case: Case, version: Version) -> bool:
+    began, title = time.monotonic(), f"mock {version}: {case.__name__}"
+    try:
+        with tempfile.TemporaryDirectory(prefix="migration-") as directory, ExitStack() as cleanup:
+            fixture = Fixture(binary, Path(directory), version, cleanup)
+            try:
+                case(fixture)
+            finally:
+                # An unknown request is the likely cause of any other failure, so it takes precedence.
+                gaps = sorted(gap for remote in fixture.remotes for gap in remote.nacos.gaps)
+                must(not gaps, f"the mock cannot answer {gaps}")
+    except (RuntimeError, OSError, LookupError, subprocess.SubprocessError) as error:
+        print(f"{title}: FAILED: {error if isinstance(error, RuntimeError) else repr(error)}\n", end="", flush=True)
+        return False
+    print(f"{title}: passed after {time.monotonic() - began:.0f} s\n", end="", flush=True)
+    return True

@@ -1,0 +1,257 @@
+"""Cases for `import` and `export`."""
+
+from typing import Any
+
+from commands import must
+from mock.naming import Cluster
+from mock.versions import NACOS_2_2, NACOS_2_4, NACOS_3_0, R_NACOS, Version
+
+from .fixture import Case, Fixture, Remote, must_contain, must_equal, service_parameters, stored_fields
+
+OVERWRITE = ("--policy", "overwrite")
+
+
+def items(report: Any, outcome: str) -> list[str]:
+    return [row["item"] for row in report["items"] if row["outcome"] == outcome]
+
+
+def notice(report: Any, topic: str) -> list[str] | None:
+    """The names that a report lists under a notice."""
+    return next((row["names"] for row in report["notices"] if row["topic"] == topic), None)
+
+
+def migration_and_back(fixture: Fixture) -> None:
+    source, target = fixture.remote, fixture.start_mock(fixture.version)
+    product = "r-nacos" if fixture.version == R_NACOS else "nacos"
+    configs = {"public/g/a.yaml": "a: 1", "dev/g/a.yaml": "a: ä\r\n"}
+    source.add_namespace("dev", "Development")
+    for name, content in configs.items():
+        source.put(name, content)
+    report = fixture.report("import", product, source.url)
+    must_contain(items(report, "created"), *(f"config {name}" for name in configs))
+    must_equal("the differences after the import", report["differing"], [])
+    must_contain(fixture.on_node("namespace", "ls").out, "Development")
+
+    fixture.on_node("service", "register", "cart", "127.0.0.2:80")
+    must_equal("the differences after the export", fixture.report("export", product, target.url)["differing"], [])
+    must_equal("the exported configs", {name: target.config(name).content for name in configs}, configs)
+    cart = target.service("public/DEFAULT_GROUP/cart")
+    must_equal("the exported instances", (len(cart.registered), cart.is_ephemeral), (1, False))
+    must_equal("created by a second export", items(fixture.report("export", product, target.url), "created"), [])
+
+
+def data_round_trips_to_second_nacos(fixture: Fixture) -> None:
+    source, target = fixture.remote, fixture.start_mock(fixture.version)
+    fill(source)
+    report = fixture.report("import", "nacos", source.url)
+    must_equal("rejected by the import", items(report, "refused"), [])
+    must_contain(items(report, "created"), "variant beta of dev/g/a.yaml")
+
+    # No API accepts a password hash.
+    target.nacos.access.passwords |= source.nacos.access.passwords
+    must_equal("rejected by the export", items(fixture.report("export", "nacos", target.url), "refused"), [])
+    again = fixture.report("export", "nacos", target.url)
+    for outcome in "created", "changed", "kept", "refused":
+        must(again["counts"][outcome] == 0, f"{outcome} by a second export: {items(again, outcome)}")
+    must_contain(items(again, "equal"), "user anna")
+    must_equal("only in the target", again["onlyInTarget"], [])
+    expected = snapshot(source)
+    for part, found in snapshot(target).items():
+        must_equal(f"the exported {part}", found, expected[part])
+
+
+def fill(remote: Remote) -> None:
+    """Fills a mock with the data of a typical deployment."""
+    api, access = remote.api, remote.nacos.access
+    remote.add_namespace("dev", "Development")
+    data_key = "KEY" if remote.nacos.version.has_cas_and_data_keys else ""
+    remote.put("dev/g/a.yaml", "a: 1", data_key, appName="shop", configTags="spring,base", desc="prices")
+    remote.put("dev/g/a.yaml", "a: 2", beta_ips="127.0.0.8,127.0.0.9")
+
+    selector = {"type": "label", "expression": "CONSUMER.label.site = PROVIDER.label.site"}
+    settings: dict[str, Any] = {"protectThreshold": 0.5, "metadata": {"team": "a"}, "selector": selector}
+    path = "/v3/admin/ns/service" if api.major == 3 else "/v2/ns/service"
+    api.ask("POST", path, **service_parameters("dev/g/cart"), **settings, ephemeral=False)
+    # Applications register here later.
+    api.ask("POST", path, **service_parameters("dev/g/shop"), **settings, ephemeral=True)
+    http = {"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 204}
+    clusters: dict[str, dict[str, Any]] = {"DEFAULT": http, "east": {"type": "NONE"}}
+    for number, (cluster, checker) in enumerate(clusters.items()):
+        ip, is_enabled = f"127.0.0.{2 + number}", cluster == "DEFAULT"
+        remote.register("dev/g/cart", ip, clusterName=cluster, weight=0.25, enabled=is_enabled, metadata={"zone": "ä"})
+        remote.service("dev/g/cart").clusters[cluster] = Cluster(checker, metadata={"dc": "ä"})
+
+    access.passwords["anna"] = "her password"
+    access.roles.append(("readers", "anna"))
+    # In Nacos 1 and 2, a permission for `public:` grants nothing.
+    for resource in "dev:*:*", f"{remote.nacos.tenant('public')}:*:config/*":
+        access.permissions.append(("readers", resource, "r"))
+
+
+def snapshot(remote: Remote) -> dict[str, Any]:
+    """The state of a mock, without IDs and times."""
+    nacos, services = remote.nacos, remote.nacos.naming.services.items()
+    with nacos.lock:
+        return {
+            "namespaces": dict(nacos.namespaces),
+            "configs": {key: stored_fields(config) for key, config in nacos.configs.formal.items()},
+            "beta versions": {key: stored_fields(config) for key, config in nacos.configs.betas.items()},
+            "services": {key: (one.is_ephemeral, one.threshold, one.metadata, one.selector) for key, one in services},
+            "clusters": {key: service.clusters for key, service in services},
+            "instances": {
+                (key, one.place): (one.weight, one.enabled, one.metadata)
+                for key, service in services
+                for one in service.registered.values()
+            },
+            "operator overrides": {key: service.edits for key, service in services},
+            "users": dict(nacos.access.passwords),
+            "roles": sorted(nacos.access.roles),
+            "permissions": sorted(nacos.access.permissions),
+        }
+
+
+def encrypted_config_is_stored_as_plaintext_only_on_request(fixture: Fixture) -> None:
+    data_id = "cipher-aes-db.properties"
+    name, get = f"public/g/{data_id}", ("config", "get", data_id, "-g", "g")
+    nacos_2, nacos_3 = fixture.remote, fixture.start_mock(NACOS_3_0)
+    for remote in nacos_2, nacos_3:
+        remote.put(name, "secret")
+
+    # Nacos 2 returns the ciphertext only on its gRPC port, which is unreachable through a proxy.
+    proxied = ("import", "nacos", nacos_2.url, "--remote-proxy", nacos_2.url)
+    output = fixture.on_node(*proxied, code=1).out
+    must_contain(output, f"- config {name}: Nacos returns this config only in decrypted form")
+    fixture.on_node(*get, code=1)
+    must_equal("the decrypted configs", notice(fixture.report(*proxied, "--decrypt"), "decrypted"), [name])
+    must_equal("the content", fixture.on_node(*get).out.strip(), "secret")
+
+    report = fixture.report("import", "nacos", nacos_3.url, *OVERWRITE)
+    must_equal("the encrypted configs", notice(report, "staysEncrypted"), [name])
+    must_equal("the content", fixture.on_node(*get).out.strip(), nacos_3.config(name).content)
+
+    # Export twice, because Nacos returns different content than it stores.
+    for version in NACOS_2_4, NACOS_3_0:
+        target = fixture.start_mock(version)
+        for outcome in "created", "equal":
+            report = fixture.report("export", "nacos", target.url, *OVERWRITE)
+            must_contain(items(report, outcome), f"config {name}")
+            must_equal(f"the differences in {version}", report["differing"], [])
+        must_equal(f"the config in {version}", stored_fields(target.config(name)), stored_fields(nacos_3.config(name)))
+
+    # A zip export of Nacos has the plaintext and no key.
+    fixture.write("plain", "secret")
+    fixture.on_node("config", "put", "cipher-aes-plain", "plain", "-g", "g")
+    fixture.on_node("export", "zip", "all.zip")
+    from_zip = ("import", "zip", "all.zip", "-n", "zip")
+    report = fixture.report(*from_zip)
+    must_equal("the skipped configs", notice(report, "leftEncrypted"), ["zip/g/cipher-aes-plain"])
+    must_equal("created", items(report, "created"), [f"config zip/g/{data_id}", "namespace zip"])
+    report = fixture.report(*from_zip, "--decrypt")
+    must_equal("created with --decrypt", items(report, "created"), ["config zip/g/cipher-aes-plain"])
+
+
+def implicit_namespaces_are_imported_and_exported(fixture: Fixture) -> None:
+    remote = fixture.remote
+    remote.put("staging/g/a", "1")
+    remote.register("edge/g/Outer$Api", "127.0.0.2")
+    must_contain(fixture.on_remote("service", "ls", "Outer$Api", "-n", "edge"), "Outer$Api")
+
+    output = fixture.on_node("import", "nacos", remote.url, "--dry-run").out
+    must_contain(output, "Before you migrate:")
+    notices = output.partition("Before you migrate:")[2]
+    must_contain(notices, "RNACOS_NAMING_HEALTH_CHECKS", "edge/g/Outer$Api", "edge, staging", "import mysql")
+    created = items(fixture.report("import", "nacos", remote.url, "-n", "staging"), "created")
+    must_equal("created for one namespace", created, ["config staging/g/a", "namespace staging"])
+    created = items(fixture.report("import", "nacos", remote.url), "created")
+    must_equal("created for the rest", created, ["instance 127.0.0.2:80 of edge/g/Outer$Api", "namespace edge"])
+
+    fixture.node.ask("POST", "/v1/cs/configs", tenant="later", group="g", dataId="b", content="2")
+    service = service_parameters("other/DEFAULT_GROUP/db")
+    fixture.node.ask("POST", "/v1/ns/instance", **service, ip="127.0.0.3", port=1, ephemeral=False)
+    created = items(fixture.report("export", "nacos", remote.url), "created")
+    must_contain(created, "config later/g/b", "instance 127.0.0.3:1 of other/DEFAULT_GROUP/db")
+
+
+def exported_instance_replaces_operator_override(fixture: Fixture) -> None:
+    remote, addresses = fixture.remote, ["127.0.0.2", "127.0.0.3"]
+    change: dict[str, Any] = {**service_parameters("public/g/db"), "port": 80, "ephemeral": False, "weight": 5}
+    for ip in addresses:
+        remote.register("public/g/db", ip)
+    remote.api.ask("PUT", "/v1/ns/instance", **change, ip=addresses[0])
+    fixture.on_node("import", "nacos", remote.url)
+    for ip in addresses:
+        must_equal("the response", fixture.node.ask("PUT", "/v1/ns/instance", **change, ip=ip, enabled=False), "ok")
+    export = ("export", "nacos", remote.url, *OVERWRITE)
+    must_equal("the number of changes", len(items(fixture.report(*export), "changed")), 2)
+    # The second instance gets no override, because an override would mask its later registrations.
+    overrides = {place.ip: (edit.weight, edit.enabled) for place, edit in remote.service("public/g/db").edits.items()}
+    must_equal("the overrides", overrides, {addresses[0]: (5, False)})
+    must_equal("changed by a second export", fixture.report(*export)["counts"]["changed"], 0)
+
+
+def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None:
+    remote, node, configs = fixture.remote, fixture.node, fixture.remote.nacos.configs
+    for data_id in "deleted", "stopped-here", "stopped-there":
+        remote.put(f"public/g/{data_id}", "1")
+    for data_id in "stopped-here", "stopped-there":
+        remote.put(f"public/g/{data_id}", "2", beta_ips="127.0.0.9")
+    fixture.on_node("import", "nacos", remote.url)
+    del configs.betas[remote.key("public/g/stopped-there")]
+    remote.put("public/g/new-there", "1")
+    node.ask("DELETE", "/v1/cs/configs", group="g", dataId="deleted")
+    node.ask("DELETE", "/v1/cs/configs", group="g", dataId="stopped-here", beta=True)
+
+    export = ("export", "nacos", remote.url, *OVERWRITE)
+    must_contain(
+        fixture.on_node(*export).out,
+        "? config public/g/deleted: deleted in the source",
+        "? config public/g/new-there: exists only in the target",
+        "? variant beta of public/g/stopped-here: deleted in the source",
+        "! variant beta of public/g/stopped-there: this gray release was imported",
+    )
+    fixture.on_node(*export, "--prune", "--dry-run")
+    must_equal("the number of configs after a dry run", len(configs.formal), 4)
+    fixture.on_node(*export, "--prune")
+    remaining = sorted(key.data_id for key in configs.formal)
+    must_equal("the configs after --prune", remaining, ["new-there", "stopped-here", "stopped-there"])
+    must_equal("the beta versions after --prune", configs.betas, {})
+
+    node.ask("POST", "/v1/cs/configs", group="g", dataId="new-here", content="1")
+    import_, stopped = ("import", "nacos", remote.url), ["config public/g/stopped-there"]
+    report = fixture.report(*import_)
+    must_equal("kept", items(report, "kept"), stopped)
+    must_equal("only in the target", report["onlyInTarget"][0]["what"], "config public/g/new-here")
+    must_equal("overwritten", items(fixture.report(*import_, *OVERWRITE), "changed"), stopped)
+    must_equal("kept by the last import", fixture.report(*import_)["counts"]["kept"], 0)
+
+
+def export_reports_unsupported_items_and_is_repeatable(fixture: Fixture) -> None:
+    fixture.remote.add_namespace("dev", "Before")
+    fixture.remote.nacos.access.passwords["anna"] = "her password"
+    fixture.node.ask("POST", "/v1/cs/configs", group="g", dataId="a", content="a=1", type="toml")
+    fixture.on_node("namespace", "add", "dev")
+    fixture.on_node("user", "add", "anna")
+    fixture.on_node("role", "add", "shop", "anna")
+    fixture.on_node("permission", "grant", "shop", "public:*:*", "r")
+
+    export = ("export", "nacos", fixture.remote.url, *OVERWRITE)
+    must_contain(
+        fixture.on_node(*export, code=None).out,
+        "~ namespace dev",
+        "+ config public/g/a: without type",
+        # Nacos 2.2 authorizes gRPC naming requests against the second resource.
+        "+ permission shop public:*:* r: as :*:* and public:*:*",
+    )
+    counts = fixture.report(*export)["counts"]
+    must_equal("created and changed by a second export", (counts["created"], counts["changed"]), (0, 0))
+
+
+CASES: dict[Case, list[Version]] = {
+    migration_and_back: [NACOS_3_0, NACOS_2_4, R_NACOS],
+    data_round_trips_to_second_nacos: [NACOS_3_0, NACOS_2_4, NACOS_2_2],
+    encrypted_config_is_stored_as_plaintext_only_on_request: [NACOS_2_4],
+    implicit_namespaces_are_imported_and_exported: [NACOS_3_0, NACOS_2_4],
+    exported_instance_replaces_operator_override: [NACOS_2_4],
+    one_sided_deletion_is_reported_and_not_resurrected: [NACOS_3_0, NACOS_2_4],
+    export_reports_unsupported_items_and_is_repeatable: [NACOS_2_2],
+}
