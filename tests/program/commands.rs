@@ -8,8 +8,6 @@ mod database;
 mod directory;
 mod limits;
 mod migration;
-mod nacos;
-mod nacos_quirks;
 mod pipes;
 mod results;
 mod rules;

@@ -1,4 +1,4 @@
-//! Migration from r-nacos and Nacos, and back.
+//! Import and export of files. `tests/suites/migration` tests them against running servers.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,9 +7,6 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::nacos::configs::Stored;
-use super::nacos::mock::{Kind, Mock, State};
-use super::nacos::services::{Settings, Stored as Registered};
 use super::run::{run, started, try_run};
 
 const SAMPLES: &str = concat!(
@@ -28,14 +25,14 @@ fn unpack(archive: &Path, into: &Path) {
 }
 
 /// Runs an import or export, and returns its report.
-pub(super) fn report(folder: &Path, arguments: &[&str]) -> Value {
+fn report(folder: &Path, arguments: &[&str]) -> Value {
     let output = try_run(folder, &[arguments, &["--json"]].concat());
     let told = String::from_utf8_lossy(&output.stderr);
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("rnacos {arguments:?}: {told}"))
 }
 
 /// The items with this outcome.
-pub(super) fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
+fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = report["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
     items.filter_map(|item| item["item"].as_str()).collect()
@@ -177,169 +174,6 @@ fn exported_transfer_file_has_everything_r_nacos_supports() {
 }
 
 #[test]
-fn migration_from_nacos_and_back() {
-    for kind in [Kind::Nacos3, Kind::Nacos24, Kind::RNacos] {
-        let (folder, node) = started();
-        let folder = folder.path();
-        let public = if kind == Kind::Nacos3 { "public" } else { "" };
-        let name = if kind == Kind::RNacos { "r-nacos" } else { "nacos" };
-        let stored = |content: &str| Stored {
-            content: content.to_owned(),
-            kind: "yaml".to_owned(),
-            ..Stored::default()
-        };
-        let old = Mock::start(kind);
-        old.state()
-            .others
-            .namespaces
-            .insert("dev".to_owned(), "Development".to_owned());
-        old.state().configs.put(public, "g", "a.yaml", stored("a: 1"));
-        old.state().configs.put("dev", "g", "a.yaml", stored("a: ä\r\n"));
-        let done = report(folder, &["import", name, &old.url]);
-        let configs = ["config public/g/a.yaml", "config dev/g/a.yaml"];
-        let created = items_with_outcome(&done, "created");
-        assert!(
-            configs.iter().all(|config| created.contains(config)),
-            "{kind:?}: {done:#}"
-        );
-        assert_eq!(done["differing"], serde_json::json!([]));
-        let namespaces = run(folder, &["namespace", "ls"]);
-        assert!(namespaces.contains("Development"), "{namespaces}");
-
-        let register = ["service", "register", "cart", "10.0.0.1:80"];
-        run(folder, &register);
-        let new = Mock::start(kind);
-        let done = report(folder, &["export", name, &new.url]);
-        assert_eq!(done["differing"], serde_json::json!([]), "{kind:?}: {done:#}");
-        for (namespace, content) in [(public, "a: 1"), ("dev", "a: ä\r\n")] {
-            let found = new
-                .state()
-                .configs
-                .get(namespace, "g", "a.yaml")
-                .expect("a config");
-            assert_eq!(found.content, content);
-        }
-        assert_eq!(new.state().services.instances.len(), 1);
-        let again = report(folder, &["export", name, &new.url]);
-        assert_eq!(
-            items_with_outcome(&again, "created"),
-            Vec::<&str>::new(),
-            "{kind:?}: {again:#}"
-        );
-        node.stop();
-    }
-}
-
-/// After import and export, a second mock has the same data as the first. The mocks read only what the Nacos
-/// controllers read.
-#[test]
-fn nacos_data_round_trips_to_second_nacos() {
-    for kind in [Kind::Nacos3, Kind::Nacos24, Kind::Nacos22] {
-        let (folder, node) = started();
-        let folder = folder.path();
-        let (old, new) = (Mock::start(kind), Mock::start(kind));
-        fill(&mut old.state());
-        let done = report(folder, &["import", "nacos", &old.url]);
-        assert_eq!(
-            items_with_outcome(&done, "refused"),
-            Vec::<&str>::new(),
-            "{kind:?}: {done:#}"
-        );
-        assert!(items_with_outcome(&done, "created").contains(&"variant beta of dev/g/a.yaml"));
-
-        // No API accepts a password hash.
-        let users = old.state().others.users.clone();
-        new.state().others.users = users;
-        let done = report(folder, &["export", "nacos", &new.url]);
-        assert_eq!(
-            items_with_outcome(&done, "refused"),
-            Vec::<&str>::new(),
-            "{kind:?}: {done:#}"
-        );
-        let again = report(folder, &["export", "nacos", &new.url]);
-        let counts = ["created", "changed", "kept", "refused"].map(|outcome| &again["counts"][outcome]);
-        assert_eq!(counts, [0; 4], "{kind:?}: {again:#}");
-        assert!(
-            items_with_outcome(&again, "equal").contains(&"user anna"),
-            "{again:#}"
-        );
-        assert_eq!(again["onlyInTarget"], serde_json::json!([]));
-        let (old, new) = (old.state(), new.state());
-        assert_eq!(new.configs.all, old.configs.all, "{kind:?}");
-        assert_eq!(new.variants, old.variants, "{kind:?}");
-        assert_eq!(new.services, old.services, "{kind:?}");
-        assert_eq!(new.others, old.others, "{kind:?}");
-        node.stop();
-    }
-}
-
-/// Fills the mock with the data of a typical deployment.
-fn fill(state: &mut State) {
-    let has_keys = state.kind != Kind::Nacos22;
-    let text = str::to_owned;
-    let stored = |content: &str| Stored {
-        content: text(content),
-        kind: text("yaml"),
-        ..Stored::default()
-    };
-    state.others.namespaces.insert(text("dev"), text("Development"));
-    let key = if has_keys { "KEY" } else { "" };
-    let whole = Stored {
-        app: text("shop"),
-        tags: text("spring,base"),
-        description: text("prices"),
-        encrypted_data_key: text(key),
-        ..stored("a: 1")
-    };
-    state.configs.put("dev", "g", "a.yaml", whole);
-    let beta = (text("dev"), text("g"), text("a.yaml"));
-    let variant = (text("10.0.0.1,10.0.0.2"), stored("a: 2"));
-    state.variants.insert((beta, String::new()), variant);
-
-    let service = |name: &str| (text("dev"), format!("g@@{name}"));
-    let settings = |is_ephemeral: bool| Settings {
-        is_ephemeral,
-        threshold: 0.5,
-        metadata: serde_json::json!({"team": "a"}),
-        selector: text("CONSUMER.label.site = PROVIDER.label.site"),
-    };
-    let set = &mut state.services.settings;
-    set.insert(service("cart"), settings(false));
-    // Applications register here later.
-    set.insert(service("shop"), settings(true));
-    for (cluster, port, is_enabled) in [("DEFAULT", "80", true), ("east", "81", false)] {
-        state.services.instances.push(Registered {
-            service: service("cart"),
-            cluster: text(cluster),
-            address: (text("10.0.0.3"), text(port)),
-            weight: 0.25,
-            is_enabled,
-            metadata: serde_json::json!({"zone": "ä"}),
-        });
-    }
-
-    let http =
-        serde_json::json!({"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 204});
-    for (cluster, checker) in [("DEFAULT", http), ("east", serde_json::json!({"type": "NONE"}))] {
-        let set = (checker, serde_json::json!({"dc": "ä"}));
-        state
-            .services
-            .checks
-            .insert((service("cart"), text(cluster)), set);
-    }
-
-    let hash = text("$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu");
-    state.others.users.insert(text("anna"), hash);
-    state.others.roles.push([text("readers"), text("anna")]);
-    let permission = ["readers", "dev:*:*", "r"].map(text);
-    state.others.permissions.push(permission);
-    // In Nacos 1 and 2, a permission for `public:` grants nothing.
-    let public = if state.kind == Kind::Nacos3 { "public" } else { "" };
-    let permission = [text("readers"), format!("{public}:*:config/*"), text("r")];
-    state.others.permissions.push(permission);
-}
-
-#[test]
 fn zip_export_and_import_round_trip() {
     let (folder, node) = started();
     let folder = folder.path();
@@ -389,4 +223,15 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
     }
     assert_eq!(run(folder, &["config", "get", "here", "-g", "g"]), "a");
     node.stop();
+}
+
+#[cfg(not(feature = "mysql"))]
+#[test]
+fn build_without_mysql_explains_how_to_get_it() {
+    let folder = tempfile::TempDir::new().expect("a folder");
+    fs::write(folder.path().join("env"), "").expect("a file");
+    let output = try_run(folder.path(), &["import", "mysql", "mysql://127.0.0.1/nacos"]);
+    assert!(!output.status.success(), "{output:?}");
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
+    assert!(text.contains("--features mysql"), "{text}");
 }
