@@ -1,4 +1,4 @@
-"""Takes the steps of docs/migration.md and the way back while both sides change, and checks the result against a model."""
+"""Runs the steps of docs/migration.md and the way back while both sides change. A model checks the result."""
 
 import tempfile
 import time
@@ -15,6 +15,7 @@ from workload import SERVICE, Workload
 # Items that never change. With them, the deletions stay below the share at which `follow` waits.
 CONSTANT_CONFIGS = 200
 CONSTANT_INSTANCES = 80
+INSTANCES_PER_SERVICE = 10
 
 
 class RoundTrip:
@@ -24,9 +25,16 @@ class RoundTrip:
         self.namespace = f"model-{seed}-{int(time.time())}"
         self.workload = Workload(seed, self.namespace, {"Nacos": lambda: nacos, "rnacos": lambda: cluster.api})
         self.conflicts: list[str] = []
+        self.timeline: list[str] = []
+
+    def note(self, event: str) -> None:
+        """Records an event, with the clock of the writes in a failure message."""
+        self.timeline.append(f"{self.workload.elapsed_s()} s: {event}")
 
     def rnacos(self, *words: str) -> Said:
         """Runs a command. Exit code 1 is normal while both sides change."""
+        if "status" not in words:
+            self.note(" ".join(words[:2]))
         # The URL of a database has its own login.
         said = self.cluster.rnacos(*words, remote=None if "mysql" in words else self.nacos)
         self.conflicts += [line for line in said.out.splitlines() if "conflict" in line]
@@ -38,7 +46,7 @@ class RoundTrip:
         said = self.rnacos(*words)
         must(" unchanged" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
         self.workload.separate(True)
-        time.sleep(self.step_s)
+        self.workload.stopped.wait(self.step_s)
         return said
 
     def fill(self) -> None:
@@ -48,24 +56,30 @@ class RoundTrip:
         for number in range(CONSTANT_CONFIGS):
             self.nacos.publish(self.namespace, GROUP, f"constant-{number}", "1")
         for port in range(1, CONSTANT_INSTANCES + 1):
-            key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": SERVICE}
+            # An export lists the whole service for each instance, so one large service would be slow.
+            service = SERVICE if port <= INSTANCES_PER_SERVICE else f"constant-{(port - 1) // INSTANCES_PER_SERVICE}"
+            key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": service}
             self.nacos.ask("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)
 
     def follow(self) -> None:
         self.workload.separate(False)
+        began = time.monotonic()
         said = self.rnacos("follow", "nacos", ",".join(self.urls), "--namespaces", self.namespace, "--take-over")
         must(said.code == 0 and "no sync base" not in said.out, f"follow does not begin with a base: {said}")
-        self.wait_compared()
+        self.wait_compared(began)
 
-    def wait_compared(self) -> None:
-        def is_current() -> bool:
-            self.rnacos("follow", "status")
+    def wait_compared(self, since: float) -> None:
+        """Waits for a full comparison after `since`. The status can be 10 s old, so a small lag is rare."""
+
+        def is_compared() -> bool:
+            elapsed_ms = (time.monotonic() - since) * 1000
             status = self.rnacos("follow", "status", "--json").json
-            return status.get("lagMs") is not None and status["lagMs"] < 2000 and not status["error"]
+            return status.get("lagMs") is not None and status["lagMs"] < elapsed_ms and not status["error"]
 
-        wait("a comparison of both sides", is_current, within=180, pause=0.5)
+        wait("a comparison of both sides", is_compared, within=180, pause=0.5)
+        self.rnacos("follow", "status")
 
     def finish(self) -> None:
         self.rnacos("follow", "status")
@@ -83,12 +97,19 @@ class RoundTrip:
         leader = self.cluster.leader()
         assert leader, "the cluster has no leader"
         leader.kill()
+        killed = time.monotonic()
+        self.note("killed the leader")
+        # A limit in docs/migration.md: the last copies can have no sync base until the next comparison, and their
+        # deletion would be undone.
+        self.workload.protect_recent_writes()
         time.sleep(self.step_s)
         leader.start()
         leader.wait_ready()
-        self.wait_compared()
+        self.wait_compared(killed)
+        self.workload.protected = set()
+        self.note("interrupting a node of Nacos")
         kill_nacos()
-        self.wait_compared()
+        self.note("the node of Nacos is back")
         self.finish()
         self.workload.separate(True)
         time.sleep(self.step_s)
@@ -105,24 +126,31 @@ class RoundTrip:
             until(f"{side} after following again", lambda: self.workload.violations(side, self.conflicts), [], 90)  # noqa: B023
         self.finish()
         items = self.workload.items
-        writes = [value for item in items for _, value in item.history]
+        writes = [value for item in items for _, value, _ in item.history]
         conflicts = sum(len(item.heads) > 1 for item in items)
         return f"{len(writes)} writes to {len(items)} items, {writes.count(None)} deletions, {conflicts} conflicts"
 
 
 def run(
-    binary: Path, nacos: Registry, urls: list[str], seed: int, step_s: float, database: list[str], kill: Callable[[], None]
+    binary: Path,
+    nacos: Registry,
+    urls: list[str],
+    seed: int,
+    step_s: float,
+    database: list[str],
+    kill: Callable[[], None],
 ) -> int:
     """Returns the number of failures."""
     with tempfile.TemporaryDirectory(prefix="migration-") as folder, Cluster(binary, Path(folder), 3) as cluster:
         trip = RoundTrip(cluster, nacos, urls, seed, step_s)
         try:
-            print(f"round trip, seed {seed}: passed: {trip.run(database, kill)}", flush=True)
+            summary = trip.run(database, kill)
+            print(f"round trip, seed {seed}: passed after {trip.workload.elapsed_s():.0f} s: {summary}", flush=True)
             return 0
         except RuntimeError as error:
             lines = (Path(folder) / "commands.log").read_text().splitlines()
             commands = "\n".join(line for line in lines if "constant-" not in line and line[:1] not in ' {}"')
-            print(f"{commands[-20_000:]}\nround trip, seed {seed}: FAILED: {error}", flush=True)
+            print(commands[-20_000:], *trip.timeline, f"round trip, seed {seed}: FAILED: {error}", sep="\n", flush=True)
             return 1
         finally:
             trip.workload.stopped.set()
@@ -137,4 +165,4 @@ def against_mock(binary: Path, nacos: Registry, seed: int) -> int:
             time.sleep(12)
             first.is_open.set()
 
-        return run(binary, nacos, [first.url, second.url], seed, 4, [], freeze)
+        return run(binary, nacos, [first.url, second.url], seed, 3, [], freeze)

@@ -29,7 +29,8 @@ class Item:
     # The values that may remain: the last one, or both of a conflict.
     heads: list[Value] = field(default_factory=lambda: [None])
     written: float = 0
-    history: list[tuple[str, Value]] = field(default_factory=list)
+    # Side, value, and seconds since the start.
+    history: list[tuple[str, Value, float]] = field(default_factory=list)
 
     def read(self, side: Registry, namespace: str) -> Value:
         if not self.port:
@@ -66,6 +67,12 @@ class Workload(threading.Thread):
         # While nothing copies, a write to the stale side is certain to be a conflict. The lock guards the flag.
         self.lock, self.is_separated = threading.Lock(), False
         self.failure: Exception | None = None
+        # The names of the items that may currently not be deleted.
+        self.protected: set[str] = set()
+        self.began = time.monotonic()
+
+    def elapsed_s(self) -> float:
+        return round(time.monotonic() - self.began, 1)
 
     def add(self, side: str, is_instance: bool) -> None:
         number = len(self.items)
@@ -81,7 +88,7 @@ class Workload(threading.Thread):
             return True
 
         wait(f"writing {item.name} to {side}", is_written, within=120)
-        item.history.append((side, value))
+        item.history.append((side, value, self.elapsed_s()))
         item.written = time.monotonic()
         return value
 
@@ -97,7 +104,8 @@ class Workload(threading.Thread):
             seen = item.read(self.sides[side](), self.namespace)
         except Refused:
             return
-        value = None if action < 0.35 and seen is not None else next(self.values)
+        may_delete = seen is not None and item.name not in self.protected
+        value = None if action < 0.35 and may_delete else next(self.values)
         # An edit in Nacos would hide the next registration of an address, so none is used again.
         if item.port and seen is None:
             return
@@ -117,6 +125,9 @@ class Workload(threading.Thread):
     def separate(self, is_separated: bool) -> None:
         with self.lock:
             self.is_separated = is_separated
+
+    def protect_recent_writes(self) -> None:
+        self.protected = {item.name for item in list(self.items) if time.monotonic() < item.written + REST_S}
 
     def violations(self, side: str, conflicts: list[str]) -> list[str]:
         """The items that were lost or have returned. `conflicts` are the lines in which commands have reported one."""

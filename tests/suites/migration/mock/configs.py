@@ -123,7 +123,7 @@ class Configs:
         """An empty group or data id matches all. A blurred search knows `*`, also in the namespace."""
 
         def matches(pattern: str, text: str) -> bool:
-            if not is_blurred:
+            if not is_blurred or "*" not in pattern:
                 return pattern == text
             return re.fullmatch(".*".join(map(re.escape, pattern.split("*"))), text) is not None
 
