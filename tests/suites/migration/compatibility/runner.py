@@ -3,6 +3,7 @@
 import subprocess
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -14,12 +15,16 @@ from .fixture import Case, Fixture
 
 CASES = remote_commands.CASES | transfers.CASES
 NAMES = [case.__name__ for case in CASES]
+# More workers would take CPU time from the scenes, which run at the same time and have deadlines.
+WORKERS = 2
 
 
 def run(binary: Path, names: list[str]) -> int:
-    """Runs the named cases, or all, and returns the number of failures. One runs at a time, to limit the CPU load."""
+    """Runs the named cases, or all, and returns the number of failures."""
     chosen = [case for case in CASES if not names or case.__name__ in names]
-    return sum(not passes(binary, case, version) for case in chosen for version in CASES[case])
+    with ThreadPoolExecutor(WORKERS) as threads:
+        results = [threads.submit(passes, binary, case, version) for case in chosen for version in CASES[case]]
+    return sum(not result.result() for result in results)
 
 
 def passes(binary: Path, case: Case, version: Version) -> bool:
