@@ -9,8 +9,6 @@ mod directory;
 mod limits;
 mod manual;
 mod migration;
-mod nacos;
-mod nacos_quirks;
 mod pipes;
 mod results;
 mod rules;
