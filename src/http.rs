@@ -16,7 +16,11 @@ mod guard;
 mod handler_output;
 mod multipart;
 mod names;
+#[cfg(feature = "openapi")]
+pub mod openapi;
 mod pages;
+#[cfg(feature = "openapi")]
+mod recorder;
 mod release_options;
 mod reply;
 mod request;

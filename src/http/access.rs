@@ -3,12 +3,15 @@
 mod audit;
 mod extensions;
 mod oidc;
+#[cfg(feature = "openapi")]
+pub(super) mod openapi;
 mod users;
 
 use std::sync::Arc;
 
 use http::StatusCode;
 use http::header::{AUTHORIZATION, HeaderValue};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::dialect::Dialect;
@@ -100,15 +103,28 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
+/// The result of a login.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct AccessTokenJson<'a> {
+    /// The bearer token for later requests.
+    access_token: &'a str,
+    global_admin: bool,
+    /// Lifetime of the token, in seconds.
+    token_ttl: u32,
+    username: &'a str,
+}
+
 fn login_success_reply(welcome: &LoginGrant) -> Reply {
     let mut reply = reply::json(
         JSON_UTF8,
-        &json!({
-            "accessToken": welcome.token,
-            "tokenTtl": welcome.ttl_s,
-            "globalAdmin": welcome.is_administrator,
-            "username": welcome.user,
-        }),
+        &AccessTokenJson {
+            access_token: &welcome.token,
+            global_admin: welcome.is_administrator,
+            token_ttl: welcome.ttl_s,
+            username: &welcome.user,
+        },
     );
     if let Ok(bearer) = HeaderValue::try_from(format!("Bearer {}", welcome.token)) {
         reply.headers_mut().insert(AUTHORIZATION, bearer);

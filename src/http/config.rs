@@ -12,6 +12,8 @@ mod history;
 mod history_v3;
 mod listener;
 mod metadata;
+#[cfg(feature = "openapi")]
+pub(super) mod openapi;
 mod proposals;
 mod publishing;
 mod reading;

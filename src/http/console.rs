@@ -11,10 +11,13 @@ mod files;
 mod find;
 mod follow;
 mod imports;
+mod keys;
 mod limits;
 mod lost;
 mod maintenance;
 mod namespaces;
+#[cfg(feature = "openapi")]
+pub(super) mod openapi;
 mod preview;
 mod service_stats;
 mod session;

@@ -70,6 +70,9 @@ pub(super) struct Params<'a> {
     version: ApiVersion,
     /// Names of the parameters that were sent as files.
     files: Vec<Cow<'a, str>>,
+    /// Records the names that a handler reads, which a test compares with docs/openapi.json.
+    #[cfg(feature = "openapi")]
+    pub(super) recorder: super::recorder::Recorder,
 }
 
 impl<'a> Params<'a> {
@@ -126,6 +129,8 @@ impl<'a> Params<'a> {
 
     /// The first value of `name`, which may be empty.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
+        #[cfg(feature = "openapi")]
+        self.recorder.record(name);
         self.pairs
             .iter()
             .find(|(key, _)| key == name)
@@ -150,6 +155,8 @@ impl<'a> Params<'a> {
     /// The values of the first of these names that is present, for a list: `ids=1,2&ids=3` is `1,2,3`.
     pub(super) fn list(&self, names: &[&str]) -> Option<Cow<'_, str>> {
         names.iter().find_map(|name| {
+            #[cfg(feature = "openapi")]
+            self.recorder.record(name);
             let mut values = self.pairs.iter().filter(|(key, _)| key == name);
             let mut list = Cow::Borrowed(&*values.next()?.1);
             for (_, value) in values {
@@ -238,6 +245,8 @@ impl<'a> Params<'a> {
 
     /// Removes and returns the first value of `name`, without copying a decoded one.
     pub(super) fn take(&mut self, name: &str) -> Option<Cow<'a, str>> {
+        #[cfg(feature = "openapi")]
+        self.recorder.record(name);
         let (_, value) = self.pairs.iter_mut().find(|(key, _)| key == name)?;
         Some(std::mem::take(value))
     }

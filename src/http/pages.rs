@@ -72,6 +72,11 @@ fn non_negative_integer(text: &str, kind: &'static str) -> Result<usize> {
 
 /// A page in a response.
 #[derive(Debug, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "{Items}Page")
+)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PageJson<Items> {
     total_count: usize,

@@ -125,6 +125,7 @@ pub(super) fn no_cache(headers: &mut HeaderMap) {
 
 /// `{"code":…,"message":…,"data":…}`: results of most API versions.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct CodedJson<Message, Data> {
     /// 200 (Nacos 1) or 0 (Nacos 2 and 3) means success; see `api_code` for others.
     pub code: i32,

@@ -21,6 +21,18 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     routes
 });
 
+/// The descriptions of the routes that Nacos does not have.
+#[cfg(feature = "openapi")]
+pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> {
+    [
+        access::openapi::OPERATIONS,
+        config::openapi::OPERATIONS,
+        console::openapi::OPERATIONS,
+    ]
+    .into_iter()
+    .flatten()
+}
+
 /// GET routes that also accept any other method, as in the Java server. Probes and scripts use POST for them.
 pub static ANY_METHOD_PATHS: &[&str] = &[
     "/v1/ns/catalog/instances",

@@ -9,7 +9,7 @@ pub mod accounts;
 pub mod api_tokens;
 pub mod audit;
 pub mod bugs;
-mod cluster_wide;
+pub mod cluster_wide;
 pub mod connection_credentials;
 pub mod effective;
 pub mod external_accounts;

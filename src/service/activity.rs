@@ -52,6 +52,11 @@ pub struct ActivityFilter {
 
 /// A change.
 #[derive(Debug, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ActivityEntry")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct Change {
     #[serde(flatten)]
@@ -73,6 +78,7 @@ pub struct Change {
 
 /// A page of changes, newest first.
 #[derive(Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct ActivityPage {
     items: Vec<Change>,
     /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.

@@ -26,6 +26,7 @@ use std::sync::Arc;
 use serde_json::value::RawValue;
 
 pub use self::agents::{AgentRelease, Agents};
+pub use self::find::AiSearchHit;
 use self::index::McpIndex;
 pub use self::mcp::{Audience, McpServers, ServerJson};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};

@@ -37,6 +37,7 @@ pub struct Backups {
 
 /// Results of automatic backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct BackupResults {
     /// Start time of the newest backup that was verified by reading it back, as Unix time in milliseconds; 0 if there

@@ -43,6 +43,7 @@ const PROCESS_LIST_CLIENTS_MAX: usize = 10_000;
 
 /// A connected client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ConnectedClient {
     /// Connection ID: `<epochMillis>_<remoteIp>_<remotePort>`.

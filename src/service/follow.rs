@@ -23,7 +23,7 @@ mod claim;
 mod configs;
 mod copying;
 mod error;
-mod finish;
+pub mod finish;
 mod follower;
 mod gray_versions;
 mod heartbeats;
@@ -92,6 +92,11 @@ pub struct Follow {
 
 /// Status of the sync task, for operators.
 #[derive(Debug, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "SyncStatus")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct Status {
     /// Address of the remote registry.
@@ -128,6 +133,7 @@ pub struct Status {
 
 /// Content that was overwritten by the other side in a conflict.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct OverwrittenContent {
     /// Namespace of the config.

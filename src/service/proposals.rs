@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 pub use self::scheduled::{Schedules, clear_old, publish_due};
+pub use self::views::{ApprovalRulesView, ListedProposal};
 use super::access::{Access, AccessRequirement, Area, Identity};
 use super::base::caller::Caller;
 use super::base::log::ReplicatedLog;

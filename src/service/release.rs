@@ -56,6 +56,7 @@ pub struct Releases {
 
 /// The result of a release.
 #[derive(Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseResult {
     /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.

@@ -24,6 +24,7 @@ pub enum Target {
 
 /// The result of an undo.
 #[derive(Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct UndoResult {
     /// IDs of the reverted releases.

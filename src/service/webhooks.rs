@@ -33,6 +33,7 @@ use serde::Serialize;
 use tokio::sync::Notify;
 
 use self::alerts::Findings;
+pub use self::attempts::Attempt;
 use self::attempts::Attempts;
 pub use self::delivery::deliver;
 pub use self::filter::{Filter, Kind};
@@ -42,8 +43,8 @@ pub use self::hook::{Hook, HookChange};
 pub use self::monitor::Monitor;
 pub(super) use self::monitor::local_alerts;
 use self::rate_limit::WebhookRateLimiter;
-pub use self::sender::Egress;
-use self::sender::{ReceiverResponse, Sender};
+use self::sender::Sender;
+pub use self::sender::{Egress, ReceiverResponse};
 pub use self::sentences::Language;
 use super::base::caller::Caller;
 use super::base::documents::{self, ATTEMPTS_MAX, Documents};
@@ -95,6 +96,7 @@ impl Wakeups {
 
 /// A hook for display, without its URL and secret.
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct HookStatus {
     /// Number of the webhook.

@@ -1,13 +1,23 @@
-//! Checks that docs/openapi.json describes every route. It is generated from the route table, and from the requests and
-//! responses of `tests/server/conformance.rs`. `REWRITE=1 cargo test --test project openapi` updates it.
+//! Checks that docs/openapi.json describes every route. It is generated from the route table. Operations that Nacos
+//! also has are described from the requests and responses of `tests/server/conformance.rs`, and the others from
+//! `rnacos::http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
+
+mod checked_api;
+mod described;
+mod responses;
+mod schemas;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
+use rnacos::http::openapi;
 use rnacos::http::routes::{Access, Route, Verb};
-use rnacos::http::table::ROUTES;
+use rnacos::http::table::{self, ROUTES};
 use serde_json::{Value, json};
+
+use schemas::Schemas;
 
 /// Recorded requests and their responses.
 const SUITES: &[(&str, &str)] = &[
@@ -122,13 +132,14 @@ fn schema(values: &[&Value]) -> Value {
             .map(|(name, values)| ((*name).to_owned(), self::schema(values)));
         schema["properties"] = Value::Object(fields.collect());
     }
-    if !items.is_empty() {
+    if kinds.contains(&"array") {
         schema["items"] = self::schema(&items);
     }
     schema
 }
 
-fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
+/// Describes an operation that Nacos also has.
+fn recorded_operation(route: &Route, exchanges: &[Exchange]) -> Value {
     let seen: Vec<_> = exchanges
         .iter()
         .filter(|exchange| matches_route(route, exchange))
@@ -137,9 +148,6 @@ fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
     let has_form = matches!(route.verb, Verb::Post | Verb::Put | Verb::Patch);
     let texts = |name: &&String| ((**name).clone(), json!({"type": "string"}));
     let mut parameters: Vec<Value> = Vec::new();
-    if route.path.contains("{key}") {
-        parameters.push(json!({"name": "key", "in": "path", "required": true, "schema": {"type": "string"}}));
-    }
     if !has_form {
         let in_query = |name: &&String| json!({"name": name, "in": "query", "schema": {"type": "string"}});
         parameters.extend(names.iter().map(in_query));
@@ -160,9 +168,9 @@ fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
         });
         let content: serde_json::Map<String, Value> = content.collect();
         let description = if status < 400 {
-            "Done."
+            "Success."
         } else {
-            "Refused; the body says why."
+            "The request was rejected. The body contains the reason."
         };
         (
             status.to_string(),
@@ -178,11 +186,12 @@ fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
         .split('/')
         .skip(1)
         .take(2)
-        .collect::<Vec<_>>()
-        .join("/");
+        .filter(|segment| !segment.is_empty() && !segment.starts_with('{'));
+    let area = area.collect::<Vec<_>>().join("/");
     let mut operation = json!({
-        "tags": [area],
-        "description": format!("Needs: {:?}", route.access),
+        "operationId": operation_id(route),
+        "tags": [if area.is_empty() { "index.html" } else { &area }],
+        "description": format!("Access class: {:?}.", route.access),
         "parameters": parameters,
         "responses": responses,
     });
@@ -191,21 +200,90 @@ fn operation(route: &Route, exchanges: &[Exchange]) -> Value {
         let form = json!({"schema": {"type": "object", "properties": properties}});
         operation["requestBody"] = json!({"content": {"application/x-www-form-urlencoded": form}});
     }
+    operation
+}
+
+/// An ID from method and path, such as `getV1CsConfigs`.
+fn operation_id(route: &Route) -> String {
+    let path = path_template(route.path).0.replace('{', "By/");
+    let words = path
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty());
+    let name: String = words
+        .map(|word| word[..1].to_ascii_uppercase() + &word[1..])
+        .collect();
+    route.verb.as_str().to_ascii_lowercase() + if name.is_empty() { "Root" } else { &name }
+}
+
+/// The name of a path variable, by the segment before it. The route table calls all of them `{key}`, and must continue
+/// to do so because its paths are labels of metrics.
+const PATH_VARIABLES: &[(&str, &str)] = &[
+    ("agent-skills", "skill"),
+    ("assets", "file"),
+    ("namespaceId", "namespaceId"),
+    ("registry", "namespaceId"),
+    ("servers", "serverName"),
+    ("service", "serviceName"),
+    ("statuses", "key"),
+    ("versions", "version"),
+];
+
+/// The path of a route in the document, and the names of its variables.
+fn path_template(path: &str) -> (String, Vec<&'static str>) {
+    let (mut template, mut names) = (path.to_owned(), Vec::new());
+    for (before, segment) in path.split('/').zip(path.split('/').skip(1)) {
+        if segment == "{key}" {
+            let known = PATH_VARIABLES.iter().find(|(known, _)| *known == before);
+            let (_, name) = known.unwrap_or_else(|| panic!("{path}: add `{before}` to PATH_VARIABLES"));
+            assert!(!names.contains(name), "{path} has two variables named {name}");
+            template = template.replace(&format!("/{before}/{{key}}"), &format!("/{before}/{{{name}}}"));
+            names.push(*name);
+        }
+    }
+    (template, names)
+}
+
+fn operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) -> Value {
+    let own = table::operations().find(|own| (own.verb, own.path) == (route.verb, route.path));
+    assert_eq!(
+        own.is_some(),
+        openapi::is_described(route),
+        "{:?} {}: a route that Nacos does not have needs an entry in the `openapi` module of its topic",
+        route.verb,
+        route.path
+    );
+    let mut operation = match own {
+        Some(own) => described::operation(route, own, schemas),
+        None => recorded_operation(route, exchanges),
+    };
+    let variables = path_template(route.path).1.into_iter();
+    let variables = variables
+        .map(|name| json!({"name": name, "in": "path", "required": true, "schema": {"type": "string"}}));
+    operation["parameters"]
+        .as_array_mut()
+        .expect("a list")
+        .splice(..0, variables);
     if route.access == Access::Open {
         operation["security"] = json!([]);
     }
     operation
 }
 
-/// Generates the document with one path per line, so that diffs are easy to review.
+/// The document as it should be.
+static DOCUMENT: LazyLock<String> = LazyLock::new(document);
+
+/// Generates the document with one path or schema per line, so that diffs are easy to review.
 fn document() -> String {
-    let exchanges = exchanges();
-    let mut paths = BTreeMap::<&str, serde_json::Map<String, Value>>::new();
+    let (exchanges, derived) = (exchanges(), Schemas::derive());
+    let mut paths = BTreeMap::<String, serde_json::Map<String, Value>>::new();
     for route in ROUTES.iter() {
         let verb = route.verb.as_str().to_ascii_lowercase();
-        let operations = paths.entry(route.path).or_default();
-        operations.insert(verb, operation(route, &exchanges));
+        let operations = paths.entry(path_template(route.path).0).or_default();
+        operations.insert(verb, operation(route, &exchanges, &derived));
     }
+    let components = derived
+        .components(&json!(paths))
+        .map(|(name, schema)| format!("{}:{schema}", json!(name)));
     let paths = paths.iter().map(|(path, operations)| {
         let operations = serde_json::to_string(operations).expect("JSON");
         format!("{}:{operations}", json!(path))
@@ -219,7 +297,8 @@ fn document() -> String {
     format!(
         "{{\"openapi\":\"3.1.0\",\n\"info\":{info},\n\"servers\":[{{\"url\":\"/nacos\"}}],\n\
          \"security\":[{{\"token\":[]}},{{\"bearer\":[]}},{{\"basic\":[]}}],\n\
-         \"components\":{{\"securitySchemes\":{schemes}}},\n\"paths\":{{\n{}\n}}}}\n",
+         \"components\":{{\"securitySchemes\":{schemes},\"schemas\":{{\n{}\n}}}},\n\"paths\":{{\n{}\n}}}}\n",
+        components.collect::<Vec<_>>().join(",\n"),
         paths.collect::<Vec<_>>().join(",\n")
     )
 }
@@ -227,16 +306,36 @@ fn document() -> String {
 #[test]
 fn openapi_document_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/openapi.json");
-    let wanted = document();
-    let read: Value = serde_json::from_str(&wanted).expect("JSON");
+    let wanted = DOCUMENT.as_str();
+    let read: Value = serde_json::from_str(wanted).expect("JSON");
     let paths: BTreeSet<_> = ROUTES.iter().map(|route| route.path).collect();
     assert_eq!(read["paths"].as_object().expect("paths").len(), paths.len());
     if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, &wanted).expect("docs/openapi.json can be written");
+        fs::write(&path, wanted).expect("docs/openapi.json can be written");
         return;
     }
     assert!(
         fs::read_to_string(&path).is_ok_and(|text| text == wanted),
-        "docs/openapi.json is not up to date: REWRITE=1 cargo test --test project openapi"
+        "docs/openapi.json is not up to date: REWRITE=1 cargo test --workspace --test project openapi"
+    );
+}
+
+/// Generators change the case of IDs, so IDs must differ in more than that.
+#[test]
+fn operation_ids_are_unique() {
+    let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
+    let mut seen = BTreeSet::new();
+    for operations in document["paths"].as_object().expect("paths").values() {
+        for operation in operations.as_object().expect("operations").values() {
+            let id = operation["operationId"].as_str().expect("an ID");
+            assert!(seen.insert(id.to_ascii_lowercase()), "{id} is used twice");
+        }
+    }
+    assert_eq!(seen.len(), ROUTES.len());
+    let described = ROUTES.iter().filter(|route| openapi::is_described(route));
+    assert_eq!(
+        table::operations().count(),
+        described.count(),
+        "a description has no route"
     );
 }

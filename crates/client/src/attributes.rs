@@ -11,6 +11,11 @@ use domain::model::ConfigType;
 ///
 /// Each function that copies them destructures the whole struct, so that a new attribute cannot be forgotten.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ConfigAttributes")
+)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Attributes {
     /// Name of the config type.

@@ -200,6 +200,7 @@ pub const KEYS_MAX: usize = 200;
 
 /// A colour that distinguishes a namespace in the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Colour {
     /// Typically used for production.
@@ -216,6 +217,11 @@ pub enum Colour {
 
 /// Console settings of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "NamespaceSettings")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
     /// Colour of the namespace.

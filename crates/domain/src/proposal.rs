@@ -43,6 +43,11 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 /// Status of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ProposalPhase")
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
     /// The proposal can be revised, approved and published.
@@ -58,6 +63,7 @@ pub enum Phase {
 
 /// A comment on a proposal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Comment {
     /// Author of the comment.
@@ -70,6 +76,7 @@ pub struct Comment {
 
 /// The scheduled publishing time of a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ScheduledTime {
     /// Unix time in milliseconds.
@@ -81,6 +88,7 @@ pub struct ScheduledTime {
 
 /// The publishing schedule of a proposal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Schedule {
     /// The scheduled time.
@@ -95,6 +103,7 @@ pub struct Schedule {
 
 /// A proposal without its content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Proposal {
     /// Log index of the entry that opened the proposal.
@@ -143,6 +152,7 @@ pub struct Proposal {
 
 /// The rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedRules {
     /// The namespace; `public` for the default one.

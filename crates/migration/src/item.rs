@@ -13,6 +13,11 @@ use domain::model::address;
 ///
 /// The default namespace has an empty ID here, and is displayed as `public`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ImportItem")
+)]
 #[serde(tag = "item", rename_all = "camelCase")]
 pub enum Item {
     /// A namespace other than the default one.
@@ -37,6 +42,7 @@ pub enum Item {
 
 /// A namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
     /// ID of the namespace.
@@ -53,6 +59,7 @@ pub struct Namespace {
 
 /// Namespace, group and Data ID of a config, or namespace, group and name of a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Name {
     /// ID of the namespace; empty for the default one.
@@ -105,6 +112,7 @@ pub fn default_as_public(namespace: &str) -> &str {
 
 /// A config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
     /// Namespace, group and Data ID.
@@ -151,6 +159,7 @@ impl Config {
 
 /// A gray version of a config, which only some clients receive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Variant {
     /// Name of the gray version.
@@ -164,6 +173,11 @@ pub struct Variant {
 
 /// The rule that selects the clients of a gray version, as stored in Nacos' tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "GrayRule")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
     /// `beta`, `tag` or another kind.
@@ -182,6 +196,7 @@ pub struct Rule {
 
 /// An earlier change of a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PastChange {
     /// Kind of change.
@@ -203,6 +218,11 @@ pub struct PastChange {
 
 /// Kind of a change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "HistoryOperation")
+)]
 #[serde(rename_all = "camelCase")]
 pub enum Operation {
     /// The config was created.
@@ -216,6 +236,7 @@ pub enum Operation {
 
 /// A user.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct User {
     /// Name.
@@ -232,6 +253,7 @@ impl std::fmt::Debug for User {
 
 /// A role of a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Role {
     /// The role.
@@ -242,6 +264,7 @@ pub struct Role {
 
 /// A permission of a role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Permission {
     /// The role.
@@ -254,6 +277,7 @@ pub struct Permission {
 
 /// Operator settings of a service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Service {
     /// Namespace, group and name.
@@ -292,6 +316,7 @@ impl Service {
 
 /// A persistent instance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Instance {
     /// Name of the service.
@@ -347,6 +372,7 @@ pub enum SourceEvent {
 
 /// An item that is not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct SkippedItem {
     /// Description of the item.

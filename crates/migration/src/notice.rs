@@ -9,6 +9,7 @@ const NAMES_MAX: usize = 1_000;
 
 /// A behaviour that differs after the migration, or a limitation of the import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum Topic {
     /// Applications log in at the source.
@@ -107,6 +108,7 @@ impl Topic {
 
 /// A topic with the affected items.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct Notice {
     /// The topic.
     pub topic: Topic,

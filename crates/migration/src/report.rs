@@ -6,10 +6,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::item::{Name, SkippedItem};
-use crate::notice::Notices;
+use crate::notice::{Notice, Notices};
 
 /// The outcome of importing an item, or the predicted outcome in a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ImportOutcome")
+)]
 #[serde(rename_all = "camelCase")]
 pub enum Outcome {
     /// The item was created.
@@ -37,6 +42,7 @@ impl Outcome {
 
 /// The result of importing an item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct ItemImportResult {
     /// The outcome for the item.
     pub outcome: Outcome,
@@ -91,6 +97,45 @@ pub struct Report {
     pub broken_off: Option<String>,
     /// Configs whose content differs in the target after the import; `None` if they were not compared.
     pub differing: Option<Vec<String>>,
+}
+
+/// The report of an import. While the import runs, it has only counts.
+#[derive(Debug, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ImportReport")
+)]
+#[serde(rename_all = "camelCase")]
+pub struct ReportJson<'a> {
+    dry_run: bool,
+    counts: BTreeMap<Outcome, usize>,
+    #[serde(flatten)]
+    details: Option<ReportDetailsJson<'a>>,
+}
+
+/// The parts of a report that name items.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct ReportDetailsJson<'a> {
+    items: Vec<ReportedItemJson<'a>>,
+    left_out: &'a [SkippedItem],
+    only_in_target: &'a [SkippedItem],
+    notices: Vec<&'a Notice>,
+    /// The reason why the import was aborted.
+    broken_off: Option<&'a str>,
+    /// Configs whose content differs after the import, or null if they were not compared.
+    differing: Option<&'a [String]>,
+}
+
+/// An item with its outcome.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+struct ReportedItemJson<'a> {
+    item: &'a str,
+    outcome: Outcome,
+    why: &'a str,
 }
 
 impl Report {
@@ -212,22 +257,35 @@ impl Report {
             .count()
     }
 
-    /// The report as JSON.
+    /// The report as JSON, in the form of [`ReportJson`].
     pub fn json(&self, is_dry_run: bool) -> Value {
-        let counts = Outcome::ALL.map(|outcome| (outcome, self.count(outcome)));
-        let items = self
-            .items
-            .iter()
-            .map(|(item, it)| json!({"item": item, "outcome": it.outcome, "why": it.why}));
-        json!({
-            "dryRun": is_dry_run,
-            "counts": BTreeMap::from(counts),
-            "items": items.collect::<Vec<_>>(),
-            "leftOut": self.left,
-            "onlyInTarget": self.surplus,
-            "notices": self.notices.all(),
-            "brokenOff": self.broken_off,
-            "differing": self.differing,
+        let items = self.items.iter().map(|(item, it)| ReportedItemJson {
+            item,
+            outcome: it.outcome,
+            why: &it.why,
+        });
+        let details = ReportDetailsJson {
+            items: items.collect(),
+            left_out: &self.left,
+            only_in_target: &self.surplus,
+            notices: self.notices.all(),
+            broken_off: self.broken_off.as_deref(),
+            differing: self.differing.as_deref(),
+        };
+        self.json_with(is_dry_run, Some(details))
+    }
+
+    /// Like [`Report::json`], with only the counts.
+    pub fn counts_json(&self, is_dry_run: bool) -> Value {
+        self.json_with(is_dry_run, None)
+    }
+
+    fn json_with(&self, dry_run: bool, details: Option<ReportDetailsJson<'_>>) -> Value {
+        let counts = Outcome::ALL.map(|outcome| (outcome, self.count(outcome))).into();
+        json!(ReportJson {
+            dry_run,
+            counts,
+            details
         })
     }
 

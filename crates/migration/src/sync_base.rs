@@ -131,6 +131,11 @@ impl Drift {
 
 /// An entry of the base in requests and responses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "SyncBaseEntry")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct Row {
     #[serde(flatten)]
@@ -142,6 +147,7 @@ pub struct Row {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "camelCase")]
 enum RowKey {
     Namespace {

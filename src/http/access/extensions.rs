@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -56,14 +56,29 @@ fn logins(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn is_required(call: Call<'_>) -> Result<HandlerOutput> {
-    call.reply(required_now(&call))
+/// Whether applications must authenticate.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct AuthRequirementJson {
+    required: bool,
+    /// Whether the settings of this node determine the value.
+    set_by_environment: bool,
 }
 
-/// Whether applications must authenticate, and whether this node's settings determine that.
-fn required_now(call: &Call<'_>) -> Value {
+/// The new value of the switch that requires authentication.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct AuthSwitchJson {
+    required: bool,
+}
+
+fn is_required(call: Call<'_>) -> Result<HandlerOutput> {
     let access = &call.services.access;
-    json!({"required": access.requires_auth(Area::Applications), "setByEnvironment": access.is_auth_set_locally()})
+    call.reply(AuthRequirementJson {
+        required: access.requires_auth(Area::Applications),
+        set_by_environment: access.is_auth_set_locally(),
+    })
 }
 
 /// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
@@ -99,12 +114,22 @@ fn require(call: Call<'_>) -> Result<HandlerOutput> {
             }
         }
         services.access.accounts.require_logins(wanted, &caller).await?;
-        Ok(json!({"required": wanted}))
+        Ok(AuthSwitchJson { required: wanted })
     })
 }
 
 fn tokens(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.access.accounts.api_tokens())
+}
+
+/// A new API token.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct CreatedApiTokenJson {
+    name: String,
+    role: String,
+    /// The secret value, which cannot be retrieved later.
+    token: String,
 }
 
 /// Creates a token. Its value is returned only in this response and cannot be retrieved later.
@@ -121,7 +146,7 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
             .accounts
             .create_api_token(&name, &role, days, &caller)
             .await?;
-        Ok(json!({"name": name, "role": role, "token": token}))
+        Ok(CreatedApiTokenJson { name, role, token })
     })
 }
 

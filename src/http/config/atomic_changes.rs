@@ -26,6 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// One change, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct ChangeJson {
     group_name: Option<String>,
@@ -49,6 +50,7 @@ pub(super) struct ChangeJson {
     /// precondition.
     md5: Option<String>,
     #[serde(flatten)]
+    #[cfg_attr(feature = "openapi", schemars(skip))]
     pub(super) unknown: BTreeMap<String, IgnoredAny>,
 }
 

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 use super::releases::{NamespacedChangeJson, steps};
 use crate::http::form;
@@ -26,8 +25,13 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 #[derive(Debug, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ProposalRequest")
+)]
 #[serde(rename_all = "camelCase")]
-struct SaveJson {
+pub(super) struct SaveJson {
     /// The proposal to update with these contents; `None` creates a new one.
     id: Option<u64>,
     #[serde(default)]
@@ -41,6 +45,15 @@ struct SaveJson {
     at_ms: Option<i64>,
     #[serde(default)]
     dry_run: bool,
+}
+
+/// A proposal that was opened or updated.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct SavedProposalJson {
+    /// Null in a dry run.
+    id: Option<u64>,
+    warnings: Vec<String>,
 }
 
 /// The proposals that the client may read, or only the one with the number `id`.
@@ -96,10 +109,14 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
         .into();
         return call.reply_later(async move {
             if caller.routing.is_dry_run {
-                return Ok(json!({"id": null, "warnings": services.proposals.check(&caller, edit).await?}));
+                let warnings = services.proposals.check(&caller, edit).await?;
+                return Ok(SavedProposalJson { id: None, warnings });
             }
             let id = services.proposals.edit(&caller, edit).await?;
-            Ok(json!({"id": id, "warnings": services.proposals.warnings(id).await}))
+            Ok(SavedProposalJson {
+                id: Some(id),
+                warnings: services.proposals.warnings(id).await,
+            })
         });
     }
     let revision = body.revision;
@@ -111,7 +128,10 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
     let release = steps(&call, &body.changes, &caller)?;
     call.reply_later(async move {
         let released = services.configs.releases.make(&caller, release).await?;
-        Ok(json!({"id": released.proposal, "warnings": released.warnings}))
+        Ok(SavedProposalJson {
+            id: released.proposal,
+            warnings: released.warnings,
+        })
     })
 }
 

@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::atomic_changes::ChangeJson;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
 use crate::service::base::routing::{ProposalOptions, ReleaseSeries, Revision};
-use crate::service::release::Release;
-use crate::service::undo::Target;
+use crate::service::release::{Release, ReleaseResult};
+use crate::service::undo::{Target, UndoResult};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -24,8 +24,13 @@ pub(super) static ROWS: &[Route] = rows! {
 /// A release request, with either `changes` or `undo`. Unknown fields are rejected, because a request with a misspelled
 /// `dryRun` would publish.
 #[derive(Debug, Default, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ReleaseRequest")
+)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
-struct ReleaseJson {
+pub(super) struct ReleaseJson {
     changes: Vec<NamespacedChangeJson>,
     undo: Option<UndoJson>,
     reason: String,
@@ -43,6 +48,11 @@ struct ReleaseJson {
 
 /// A change with its namespace.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ConfigChange")
+)]
 pub(super) struct NamespacedChangeJson {
     #[serde(rename = "namespaceId", default)]
     namespace: String,
@@ -52,12 +62,24 @@ pub(super) struct NamespacedChangeJson {
 
 /// The releases to revert: by ID, or the latest one with a given reason.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct UndoJson {
     /// Reverts only the changes in this namespace.
     namespace_id: Option<String>,
     releases: Option<Vec<u64>>,
     reason: Option<String>,
+}
+
+/// The result of a release request.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(untagged)]
+pub(super) enum ReleaseOutcomeJson {
+    /// The result of `undo`, or null if there is nothing to revert.
+    Undone(Option<UndoResult>),
+    /// The result of `changes`.
+    Released(ReleaseResult),
 }
 
 /// The steps for the changes in a request.
@@ -117,7 +139,10 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {
             let release = steps(&call, &body.changes, &caller)?;
-            call.reply_later(async move { services.configs.releases.make(&caller, release).await })
+            call.reply_later(async move {
+                let released = services.configs.releases.make(&caller, release).await?;
+                Ok(ReleaseOutcomeJson::Released(released))
+            })
         }
         (Some(undo), true) => {
             let target = match (undo.releases, undo.reason) {
@@ -130,7 +155,10 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
                 }
             };
             let namespace = undo.namespace_id.as_deref().map(NamespaceId::new);
-            call.reply_later(async move { services.undo(&caller, namespace, target).await })
+            call.reply_later(async move {
+                let undone = services.undo(&caller, namespace, target).await?;
+                Ok(ReleaseOutcomeJson::Undone(undone))
+            })
         }
         _ => Err(Error::Invalid(
             "a release requires exactly one of the fields changes and undo".to_owned(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Response, StatusCode};
-use serde_json::json;
+use serde::Serialize;
 
 use crate::http::content::Content;
 use crate::http::guard;
@@ -12,7 +12,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::backup::BackupScope;
+use crate::service::backup::{BackupResults, BackupScope};
 use domain::model::date_time;
 use engine::clock;
 use engine::error::Result;
@@ -67,18 +67,36 @@ async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
     reply
 }
 
+/// The automatic backups of a node.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct ScheduledBackupsJson {
+    node: u64,
+    /// Null if automatic backups are disabled.
+    plan: Option<BackupPlanJson>,
+    last: BackupResults,
+}
+
+/// The settings of automatic backups.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct BackupPlanJson {
+    dir: String,
+    every_ms: u64,
+    keep: usize,
+}
+
 /// Settings and results of automatic backups of this node.
 fn scheduled_backups(call: Call<'_>) -> Result<HandlerOutput> {
-    let plan = call.services.operation.backups.plan().map(|plan| {
-        json!({
-            "dir": plan.dir.display().to_string(),
-            "everyMs": plan.every.as_millis() as u64,
-            "keep": plan.keep,
-        })
+    let plan = call.services.operation.backups.plan().map(|plan| BackupPlanJson {
+        dir: plan.dir.display().to_string(),
+        every_ms: plan.every.as_millis() as u64,
+        keep: plan.keep,
     });
     let last = call.services.operation.backups.results();
     let node = call.services.node.id();
-    call.reply(json!({"node": node, "plan": plan, "last": last}))
+    call.reply(ScheduledBackupsJson { node, plan, last })
 }
 
 /// A backup as in r-nacos: `token` must equal the one in the settings.

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use serde::Serialize;
 
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
+use crate::service::clients::ConnectedClient;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -56,6 +57,23 @@ fn trends(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_later(async move { Ok(services.cluster.cluster_trends(day).await) })
 }
 
+/// The clients of all nodes.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct ClusterClientsJson {
+    /// Nodes that did not respond.
+    silent: Vec<u64>,
+    clients: Vec<ConnectionJson>,
+}
+
+/// A client, and the node to which it is connected.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct ConnectionJson {
+    pub(super) node: u64,
+    pub(super) client: ConnectedClient,
+}
+
 /// Clients connected over gRPC to any node. With `part`, only those whose address, application, version or ID contains
 /// that substring.
 fn clients(call: Call<'_>) -> Result<HandlerOutput> {
@@ -65,8 +83,11 @@ fn clients(call: Call<'_>) -> Result<HandlerOutput> {
         let (clients, silent) = services.clients.cluster_clients(&part).await;
         let clients = clients
             .into_iter()
-            .map(|(node, client)| json!({"node": node, "client": client}));
-        Ok(json!({"silent": silent, "clients": clients.collect::<Vec<_>>()}))
+            .map(|(node, client)| ConnectionJson { node, client });
+        Ok(ClusterClientsJson {
+            silent,
+            clients: clients.collect(),
+        })
     })
 }
 

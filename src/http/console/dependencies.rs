@@ -1,16 +1,19 @@
 //! The callers and dependencies of a service, and the processes of applications.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
+use super::cluster::ConnectionJson;
+use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::page_v3;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::processes::Process;
 use crate::service::dependencies::{Callers, ServiceDependencies};
 use domain::access::{Kind, VisibilityFilter};
-use domain::model::{ConfigKey, ServiceKey};
+use domain::model::ServiceKey;
 use domain::naming::ServiceCounts;
 use engine::error::Result;
 
@@ -33,49 +36,99 @@ fn neighbours(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_searching(move |services| {
         let found = services.service_dependencies(&service, &naming, &config);
         Ok(dependencies_json(
-            &tokio::runtime::Handle::current().block_on(found),
+            tokio::runtime::Handle::current().block_on(found),
         ))
     })
 }
 
-fn dependencies_json(found: &ServiceDependencies) -> Value {
-    json!({
-        "callerCount": found.caller_count,
-        "callers": found.callers.iter().map(callers).collect::<Vec<_>>(),
-        "called": found.called.iter().map(called).collect::<Vec<_>>(),
-        "configs": found.configs.iter().map(config).collect::<Vec<_>>(),
-        "isCertain": found.is_certain,
-        "silent": found.silent,
-    })
+/// The callers and dependencies of a service.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DependenciesJson {
+    caller_count: usize,
+    callers: Vec<CallersJson>,
+    called: Vec<CalledServiceJson>,
+    configs: Vec<ConfigKeyJson>,
+    is_certain: bool,
+    /// Nodes that did not respond.
+    silent: Vec<u64>,
 }
 
-fn callers(callers: &Callers) -> Value {
-    json!({
-        "services": callers.services.iter().map(service).collect::<Vec<_>>(),
-        "application": callers.application,
-        "sdk": callers.sdk,
-        "count": callers.count,
-        "addresses": callers.addresses,
-        "configs": callers.configs.iter().map(config).collect::<Vec<_>>(),
-    })
+/// Callers of the same kind.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+struct CallersJson {
+    services: Vec<ServiceKeyJson>,
+    application: String,
+    sdk: String,
+    count: usize,
+    addresses: BTreeSet<String>,
+    configs: Vec<ConfigKeyJson>,
 }
 
-fn called((key, tally): &(ServiceKey, ServiceCounts)) -> Value {
-    json!({
-        "namespaceId": key.namespace_id().as_public_str(),
-        "groupName": key.group(),
-        "name": key.name(),
-        "instances": tally.instances,
-        "healthy": tally.serving,
-    })
+/// A service that is called.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+struct CalledServiceJson {
+    #[serde(flatten)]
+    key: ServiceKeyJson,
+    instances: usize,
+    healthy: usize,
 }
 
-fn service(key: &ServiceKey) -> Value {
-    json!({"namespaceId": key.namespace_id().as_public_str(), "groupName": key.group(), "name": key.name()})
+fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {
+    DependenciesJson {
+        caller_count: found.caller_count,
+        callers: found.callers.into_iter().map(callers).collect(),
+        called: found.called.iter().map(called).collect(),
+        configs: found.configs.iter().map(Into::into).collect(),
+        is_certain: found.is_certain,
+        silent: found.silent,
+    }
 }
 
-fn config(key: &ConfigKey) -> Value {
-    json!({"namespaceId": key.public_namespace(), "groupName": key.group(), "dataId": key.data_id()})
+fn callers(callers: Callers) -> CallersJson {
+    CallersJson {
+        services: callers.services.iter().map(Into::into).collect(),
+        application: callers.application,
+        sdk: callers.sdk,
+        count: callers.count,
+        addresses: callers.addresses,
+        configs: callers.configs.iter().map(Into::into).collect(),
+    }
+}
+
+fn called((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServiceJson {
+    CalledServiceJson {
+        key: key.into(),
+        instances: tally.instances,
+        healthy: tally.serving,
+    }
+}
+
+/// A page of client processes.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ProcessPageJson {
+    /// Nodes that did not respond.
+    silent: Vec<u64>,
+    total_count: usize,
+    processes: Vec<ProcessJson>,
+}
+
+/// A client process with its connections.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct ProcessJson {
+    ip: String,
+    application: String,
+    sdk: String,
+    count: usize,
+    begun_ms: i64,
+    connections: Vec<ConnectionJson>,
 }
 
 /// A page of the clients connected over gRPC to any node, grouped into processes. `part` is as for the client list.
@@ -95,19 +148,26 @@ fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
         if !id.is_empty() {
             all.retain(|process| process.connections.iter().any(|(_, client)| client.id == id));
         }
-        let shown = all.iter().skip(page.offset()).take(page.size).map(process);
-        Ok(json!({"silent": silent, "totalCount": all.len(), "processes": shown.collect::<Vec<_>>()}))
+        let total_count = all.len();
+        let shown = all.into_iter().skip(page.offset()).take(page.size);
+        Ok(ProcessPageJson {
+            silent,
+            total_count,
+            processes: shown.map(process).collect(),
+        })
     })
 }
 
-fn process(process: &Process) -> Value {
-    let connections = process.connections.iter().take(CONNECTIONS_MAX);
-    json!({
-        "ip": process.ip,
-        "application": process.application,
-        "sdk": process.sdk,
-        "count": process.count,
-        "begunMs": process.begun_ms,
-        "connections": connections.map(|(node, client)| json!({"node": node, "client": client})).collect::<Vec<_>>(),
-    })
+fn process(process: Process) -> ProcessJson {
+    let connections = process.connections.into_iter().take(CONNECTIONS_MAX);
+    ProcessJson {
+        ip: process.ip,
+        application: process.application,
+        sdk: process.sdk,
+        count: process.count,
+        begun_ms: process.begun_ms,
+        connections: connections
+            .map(|(node, client)| ConnectionJson { node, client })
+            .collect(),
+    }
 }

@@ -1,7 +1,10 @@
 //! The DNS name of a service, or the reason why it has none.
 
-use serde_json::{Value, json};
+use std::net::SocketAddr;
 
+use serde::Serialize;
+
+use super::keys::ServiceKeyJson;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use domain::access::{Kind, Resource};
@@ -14,10 +17,40 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 name;
 };
 
+/// The DNS name of a service. If DNS is disabled, there are only `reason` and `others`.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct ServiceDnsJson<'a> {
+    #[serde(flatten)]
+    names: Option<DnsNamesJson<'a>>,
+    /// Why the service has no name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
+    /// `taken` or `unknown`.
+    reason: Option<&'static str>,
+    /// Services that compete for the name.
+    others: Vec<ServiceKeyJson>,
+}
+
+/// The names of a service while DNS is enabled.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct DnsNamesJson<'a> {
+    /// Address of the DNS server.
+    address: SocketAddr,
+    name: Option<&'a str>,
+    full_name: Option<&'a str>,
+    is_shadowed: bool,
+    shadowed_by: Option<ServiceKeyJson>,
+}
+
 fn name(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let Some(dns) = &call.services.naming.dns else {
-        return call.reply(json!({"reason": "off", "others": []}));
+        return call.reply(ServiceDnsJson {
+            names: None,
+            reason: Some("off"),
+            others: Vec::new(),
+        });
     };
     let reach = dns.dns_names(&service);
     let owner = match &reach.name {
@@ -28,15 +61,17 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
     let others = owner.into_iter().chain(&reach.rivals);
     let is_visible = |other: &&ServiceKey| visible.shows(&Resource::service(other));
     let others = others.filter(is_visible);
-    call.reply(json!({
-        "address": dns.settings.address,
-        "name": reach.name.as_ref().ok(),
-        "fullName": reach.full_name,
-        "isShadowed": reach.shadowed_by.is_some(),
-        "shadowedBy": reach.shadowed_by.iter().find(is_visible).map(other),
-        "reason": reach.name.as_ref().err().map(reason),
-        "others": others.map(other).collect::<Vec<_>>(),
-    }))
+    call.reply(ServiceDnsJson {
+        names: Some(DnsNamesJson {
+            address: dns.settings.address,
+            name: reach.name.as_deref().ok(),
+            full_name: reach.full_name.as_deref(),
+            is_shadowed: reach.shadowed_by.is_some(),
+            shadowed_by: reach.shadowed_by.iter().find(is_visible).map(Into::into),
+        }),
+        reason: reach.name.as_ref().err().map(reason),
+        others: others.map(Into::into).collect(),
+    })
 }
 
 fn reason(why: &DnsNameError) -> &'static str {
@@ -49,8 +84,4 @@ fn reason(why: &DnsNameError) -> &'static str {
         DnsNameError::Taken(_) => "taken",
         DnsNameError::Unknown => "unknown",
     }
-}
-
-fn other(key: &ServiceKey) -> Value {
-    json!({"namespaceId": key.namespace_id().as_public_str(), "groupName": key.group(), "name": key.name()})
 }

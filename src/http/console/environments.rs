@@ -1,9 +1,9 @@
 //! `/v3/console/rnacos/configs/stages`: the configs of several namespaces side by side.
 
+use std::borrow::Cow;
 use std::cell::Cell;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
@@ -85,7 +85,12 @@ fn stages(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 #[derive(Debug, Serialize)]
-struct EnvironmentsJson<'a, Configs> {
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "EnvironmentComparison")
+)]
+pub(super) struct EnvironmentsJson<'a, Configs> {
     /// In the order of the cells.
     namespaces: Vec<&'a str>,
     same: usize,
@@ -96,8 +101,37 @@ struct EnvironmentsJson<'a, Configs> {
     configs: Configs,
 }
 
+/// One config in all compared namespaces.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct EnvironmentRowJson<'a> {
+    group_name: Option<&'a str>,
+    data_id: Option<&'a str>,
+    /// `same`, `differs`, `missing`, `unequal` or `unknown`.
+    state: Option<&'static str>,
+    differs: bool,
+    is_missing: bool,
+    /// Indexes of the cells that the user may not read.
+    unreadable: &'a [usize],
+    /// One for each namespace, null where the config does not exist.
+    cells: Vec<Option<EnvironmentCellJson<'a>>>,
+}
+
+/// A config in one namespace.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct EnvironmentCellJson<'a> {
+    id: String,
+    md5: &'a str,
+    r#type: &'a str,
+    modified_ms: i64,
+    content: Option<Cow<'a, str>>,
+}
+
 /// `room` is the remaining budget for contents, in bytes.
-fn config(row: &EnvironmentRow, room: &Cell<usize>) -> Value {
+fn config<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
     let agreement = row.comparison();
     let state = NAMES.iter().find(|(_, one)| *one == agreement);
     let key = row.first().map(|entry| &entry.key);
@@ -108,22 +142,22 @@ fn config(row: &EnvironmentRow, room: &Cell<usize>) -> Value {
                 room.set(rest);
                 String::from_utf8_lossy(&entry.content)
             });
-            json!({
-                "id": entry.id.0.to_string(),
-                "md5": entry.md5_hex.as_str(),
-                "type": entry.attributes.kind.as_str(),
-                "modifiedMs": entry.modified_ms,
-                "content": text,
-            })
+            EnvironmentCellJson {
+                id: entry.id.0.to_string(),
+                md5: entry.md5_hex.as_str(),
+                r#type: entry.attributes.kind.as_str(),
+                modified_ms: entry.modified_ms,
+                content: text,
+            }
         })
     });
-    json!({
-        "groupName": key.map(|key| key.group()),
-        "dataId": key.map(|key| key.data_id()),
-        "state": state.map(|(name, _)| name),
-        "differs": row.differs(),
-        "isMissing": agreement == ContentComparison::Missing,
-        "unreadable": row.unreadable,
-        "cells": cells.collect::<Vec<_>>(),
-    })
+    EnvironmentRowJson {
+        group_name: key.map(|key| key.group()),
+        data_id: key.map(|key| key.data_id()),
+        state: state.map(|(name, _)| *name),
+        differs: row.differs(),
+        is_missing: agreement == ContentComparison::Missing,
+        unreadable: &row.unreadable,
+        cells: cells.collect(),
+    }
 }

@@ -1,11 +1,13 @@
 //! Console searches for configs, services, machines and AI registry entries across all namespaces.
 
+use std::borrow::Cow;
 use std::cell::Cell;
+use std::collections::BTreeMap;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
+use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use super::lost::WithLost;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
@@ -14,7 +16,7 @@ use crate::http::pages::{PageJson, page_v3, window};
 use crate::http::reply::Lazy;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::config::find::{Hit, Order, Search};
+use crate::service::config::find::{Hit, Line, Order, Search};
 use crate::service::naming::find::{MachineFilter, MachineInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchText;
@@ -100,31 +102,53 @@ fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
+/// A config in search results.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FoundConfigJson<'a> {
+    id: String,
+    #[serde(flatten)]
+    key: ConfigKeyJson,
+    r#type: &'a str,
+    md5: &'a str,
+    bytes: usize,
+    app_name: &'a str,
+    tags: &'a [Box<str>],
+    description: &'a str,
+    /// The user who changed it last.
+    user: &'a str,
+    modified_ms: i64,
+    /// Number of gray versions.
+    variants: usize,
+    /// The line in which `content` was found.
+    line: Option<&'a Line>,
+    content: Option<Cow<'a, str>>,
+}
+
 /// `room` is the remaining budget for contents, in bytes.
-fn config(hit: &Hit, room: &Cell<usize>) -> Value {
+fn config<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
     let (entry, key) = (&hit.entry, &hit.entry.key);
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(TEXT_BYTES_MAX);
     let content = fits.then(|| {
         room.set(room.get() - entry.content.len());
         String::from_utf8_lossy(&entry.content)
     });
-    json!({
-        "id": entry.id.0.to_string(),
-        "namespaceId": key.public_namespace(),
-        "groupName": key.group(),
-        "dataId": key.data_id(),
-        "type": entry.attributes.kind.as_str(),
-        "md5": entry.md5_hex.as_str(),
-        "bytes": entry.content.len(),
-        "appName": entry.attributes.app_name,
-        "tags": entry.attributes.tags,
-        "description": entry.attributes.description.as_deref().unwrap_or_default(),
-        "user": hit.user,
-        "modifiedMs": entry.modified_ms,
-        "variants": hit.variants,
-        "line": hit.line,
-        "content": content,
-    })
+    FoundConfigJson {
+        id: entry.id.0.to_string(),
+        key: key.into(),
+        r#type: entry.attributes.kind.as_str(),
+        md5: entry.md5_hex.as_str(),
+        bytes: entry.content.len(),
+        app_name: &entry.attributes.app_name,
+        tags: &entry.attributes.tags,
+        description: entry.attributes.description.as_deref().unwrap_or_default(),
+        user: &hit.user,
+        modified_ms: entry.modified_ms,
+        variants: hit.variants,
+        line: hit.line.as_ref(),
+        content,
+    }
 }
 
 /// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
@@ -198,7 +222,12 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// A page of services, with totals over all matches.
 #[derive(Debug, Serialize)]
-struct SummaryJson<Found> {
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ServiceSearch")
+)]
+pub(super) struct SummaryJson<Found> {
     #[serde(flatten)]
     found: Found,
     /// Number of services with problems; they come first.
@@ -209,24 +238,37 @@ struct SummaryJson<Found> {
     out: usize,
 }
 
-fn service(services: &Services, listed: &ListedService) -> Value {
-    let mut shown = json!({
-        "namespaceId": listed.service.namespace_id().as_public_str(),
-        "groupName": listed.service.group(),
-        "name": listed.service.name(),
-        "clusters": listed.tally.clusters,
-        "instances": listed.tally.instances,
-        // Instances that were taken offline are not returned to clients.
-        "healthy": listed.tally.serving,
-        "failing": listed.tally.failing(),
-        "out": listed.tally.out,
-        "isProtected": listed.is_protected(),
-    });
+/// A service in search results.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FoundServiceJson {
+    #[serde(flatten)]
+    key: ServiceKeyJson,
+    clusters: usize,
+    instances: usize,
+    /// Healthy instances, without those that were taken offline.
+    healthy: usize,
+    failing: usize,
+    /// Instances that were taken offline.
+    out: usize,
+    is_protected: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lacks_dns_name: bool,
+}
+
+fn service(services: &Services, listed: &ListedService) -> FoundServiceJson {
     let dns = services.naming.dns.as_ref();
-    if dns.is_some_and(|dns| dns.is_unreachable(&listed.service)) {
-        shown["lacksDnsName"] = true.into();
+    FoundServiceJson {
+        key: (&listed.service).into(),
+        clusters: listed.tally.clusters,
+        instances: listed.tally.instances,
+        healthy: listed.tally.serving,
+        failing: listed.tally.failing(),
+        out: listed.tally.out,
+        is_protected: listed.is_protected(),
+        lacks_dns_name: dns.is_some_and(|dns| dns.is_unreachable(&listed.service)),
     }
-    shown
 }
 
 /// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
@@ -277,26 +319,45 @@ fn machines(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-fn instance(found: &MachineInstance, site: Option<&str>) -> Value {
-    let metadata = found.seen.instance.metadata.iter();
-    let metadata: serde_json::Map<_, _> = metadata
-        .map(|(name, value)| (name.to_owned(), value.into()))
-        .collect();
-    json!({
-        "namespaceId": found.service.namespace_id().as_public_str(),
-        "groupName": found.service.group(),
-        "serviceName": found.service.name(),
-        "ip": &*found.endpoint.ip,
-        "port": found.endpoint.port,
-        "clusterName": &*found.endpoint.cluster,
-        "healthy": found.seen.healthy,
-        "enabled": found.seen.instance.enabled,
-        "weight": found.seen.instance.weight,
-        "ephemeral": found.seen.ephemeral,
-        "site": site.filter(|_| found.seen.is_copy),
-        "metadata": metadata,
-        "others": found.others,
-        "untilMs": found.until_ms,
-        "takenOut": found.is_taken_out,
-    })
+/// An instance in search results.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FoundInstanceJson<'a> {
+    namespace_id: String,
+    group_name: &'a str,
+    service_name: &'a str,
+    ip: &'a str,
+    port: u16,
+    cluster_name: &'a str,
+    healthy: bool,
+    enabled: bool,
+    weight: f64,
+    ephemeral: bool,
+    /// Address of the remote registry, if the instance is a copy from there.
+    site: Option<&'a str>,
+    metadata: BTreeMap<&'a str, &'a str>,
+    others: usize,
+    until_ms: Option<i64>,
+    taken_out: bool,
+}
+
+fn instance<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
+    FoundInstanceJson {
+        namespace_id: found.service.namespace_id().as_public_str().to_owned(),
+        group_name: found.service.group(),
+        service_name: found.service.name(),
+        ip: &found.endpoint.ip,
+        port: found.endpoint.port,
+        cluster_name: &found.endpoint.cluster,
+        healthy: found.seen.healthy,
+        enabled: found.seen.instance.enabled,
+        weight: found.seen.instance.weight,
+        ephemeral: found.seen.ephemeral,
+        site: site.filter(|_| found.seen.is_copy),
+        metadata: found.seen.instance.metadata.iter().collect(),
+        others: found.others,
+        until_ms: found.until_ms,
+        taken_out: found.is_taken_out,
+    }
 }

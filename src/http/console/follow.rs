@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use migration::sync_base::Row;
-use serde_json::json;
+use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
+use crate::service::follow::finish::RemainingClient;
 use crate::service::follow::{Side, SyncOptions, SyncPhase, SyncTask};
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
@@ -165,6 +166,15 @@ fn remaining(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_later(async move { services.migration.follow.remaining_clients().await })
 }
 
+/// The result of a request to end the sync.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct SyncEndJson {
+    done: bool,
+    /// The clients that prevent the end.
+    remaining: Vec<RemainingClient>,
+}
+
 /// Ends the sync. With `force`, even if clients still use the remote registry, the two sides differ, or the remote
 /// registry does not respond.
 fn finish(call: Call<'_>) -> Result<HandlerOutput> {
@@ -183,6 +193,9 @@ fn finish(call: Call<'_>) -> Result<HandlerOutput> {
             };
             services.migration.follow.set_phase(phase, &caller).await?;
         }
-        Ok(json!({"done": remaining.is_empty(), "remaining": remaining}))
+        Ok(SyncEndJson {
+            done: remaining.is_empty(),
+            remaining,
+        })
     })
 }

@@ -7,11 +7,12 @@ use client::Credentials;
 use migration::batcher::ImportFilter;
 use migration::item::Item;
 use migration::live_server::Kind;
-use serde_json::json;
+use migration::notice::Topic;
+use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::imports::{ImportOptions, Source};
+use crate::service::imports::{ImportOptions, ItemImportResult, Source};
 use domain::follow::RegistryId;
 use engine::error::{Error, Result};
 
@@ -27,6 +28,19 @@ pub(super) static ROWS: &[Route] = rows! {
 const ITEMS_MAX: usize = 10_000;
 /// Maximum length of a remote registry's address, which is recorded in the history of each config.
 const URL_BYTES_MAX: usize = 500;
+
+/// The result of importing a list of items.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ImportResultsJson {
+    /// One for each item, in the order of the request.
+    results: Vec<ItemImportResult>,
+    /// Topics of notices that need no action on this server.
+    met: Vec<Topic>,
+    /// Whether this server can store a sync base.
+    stores_base: bool,
+}
 
 /// The body is a JSON list of items, and the response has a result for each. Parameters: `policy` is `SKIP` (the
 /// default) or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the configs;
@@ -54,7 +68,11 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
         }
         let results = services.migration.importer.import(items, &options).await?;
         let (importer, follow) = (&services.migration.importer, &services.migration.follow);
-        Ok(json!({"results": results, "met": importer.satisfied_topics(), "storesBase": follow.stores_base()}))
+        Ok(ImportResultsJson {
+            results,
+            met: importer.satisfied_topics(),
+            stores_base: follow.stores_base(),
+        })
     })
 }
 

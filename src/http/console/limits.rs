@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde_json::json;
 
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
@@ -21,7 +20,8 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 #[derive(Serialize)]
-struct NumberedLimit {
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct NumberedLimit {
     number: u32,
     #[serde(flatten)]
     limit: Limit,
@@ -32,6 +32,13 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(Vec::from_iter(
         all.map(|(number, limit)| NumberedLimit { number, limit }),
     ))
+}
+
+/// A new limit.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct CreatedLimitJson {
+    number: u32,
 }
 
 /// Adds a limit. Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` until it
@@ -62,7 +69,8 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::later(async move {
         let limits = &services.clients.limits;
         let warning = limits.warning(&limit);
-        let mut reply = dialect.reply(json!({"number": limits.add(limit, &caller).await?}));
+        let number = limits.add(limit, &caller).await?;
+        let mut reply = dialect.reply(CreatedLimitJson { number });
         if let Some(warning) = warning {
             warn(reply.headers_mut(), warning);
         }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 
+use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::lost::{Loss, LossResolution, LostService};
@@ -21,11 +21,12 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// A page of services, and the latest lost ones.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(super) struct WithLost<Services> {
     #[serde(flatten)]
     found: Services,
-    lost: Vec<Value>,
+    lost: Vec<LostServiceJson>,
     /// Total number of lost services, including those that are not in the list.
     lost_count: usize,
 }
@@ -45,22 +46,46 @@ impl<Services> WithLost<Services> {
     }
 }
 
-fn lost_json(lost: &LostService, configs: &VisibilityFilter) -> Value {
+/// A service that has lost its last instance.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct LostServiceJson {
+    #[serde(flatten)]
+    key: ServiceKeyJson,
+    at_ms: i64,
+    subscribers: usize,
+    last_address: String,
+    /// Configs that the last instance listened to.
+    configs: Vec<ConfigKeyJson>,
+}
+
+/// A loss of a service, which may have ended.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct LossJson {
+    #[serde(flatten)]
+    lost: LostServiceJson,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    end_ms: Option<i64>,
+    /// Whether a user ended the loss. Present together with `endMs`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_dismissed: Option<bool>,
+}
+
+fn lost_json(lost: &LostService, configs: &VisibilityFilter) -> LostServiceJson {
     let read = lost
         .configs
         .iter()
         .filter(|key| configs.shows(&Resource::config(key)));
-    let read = read.map(|key| json!({"namespaceId": key.public_namespace(), "groupName": key.group(), "dataId": key.data_id()}));
-    let address = address::join(&lost.last.ip, lost.last.port);
-    json!({
-        "namespaceId": lost.service.namespace_id().as_public_str(),
-        "groupName": lost.service.group(),
-        "name": lost.service.name(),
-        "atMs": lost.at_ms,
-        "subscribers": lost.subscribers.unwrap_or_default(),
-        "lastAddress": address,
-        "configs": read.collect::<Vec<_>>(),
-    })
+    LostServiceJson {
+        key: (&lost.service).into(),
+        at_ms: lost.at_ms,
+        subscribers: lost.subscribers.unwrap_or_default(),
+        last_address: address::join(&lost.last.ip, lost.last.port),
+        configs: read.map(Into::into).collect(),
+    }
 }
 
 /// Losses since `fromMs`, including those that have ended.
@@ -72,13 +97,12 @@ fn losses(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(all.iter().map(|one| loss(one, &configs)).collect::<Vec<_>>())
 }
 
-fn loss(loss: &Loss, configs: &VisibilityFilter) -> Value {
-    let mut shown = lost_json(&loss.lost, configs);
-    if let (Value::Object(fields), Some((end_ms, how))) = (&mut shown, loss.end) {
-        fields.insert("endMs".to_owned(), json!(end_ms));
-        fields.insert("isDismissed".to_owned(), json!(how == LossResolution::Dismissed));
+fn loss(loss: &Loss, configs: &VisibilityFilter) -> LossJson {
+    LossJson {
+        lost: lost_json(&loss.lost, configs),
+        end_ms: loss.end.map(|(end_ms, _)| end_ms),
+        is_dismissed: loss.end.map(|(_, how)| how == LossResolution::Dismissed),
     }
-    shown
 }
 
 /// Dismisses a loss that a user has acknowledged.

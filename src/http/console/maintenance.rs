@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -24,14 +23,25 @@ const SECONDS_MAX: i64 = 31 * 86_400;
 
 /// An instance as returned by the search for a machine. Other fields are ignored.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-struct InstanceRefJson {
+pub(super) struct InstanceRefJson {
     namespace_id: String,
     group_name: String,
     service_name: String,
     ip: String,
     port: u16,
     cluster_name: String,
+}
+
+/// The result of taking instances offline or bringing them online.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct UpdatedInstancesJson {
+    count: usize,
+    /// When the instances come online again, as Unix time in milliseconds.
+    until_ms: Option<i64>,
 }
 
 /// Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the change expires.
@@ -78,6 +88,6 @@ fn enable(call: Call<'_>) -> Result<HandlerOutput> {
             .registry
             .enable_instances(chosen, enabled, until_ms, &caller)
             .await?;
-        Ok(json!({"count": count, "untilMs": until_ms}))
+        Ok(UpdatedInstancesJson { count, until_ms })
     })
 }

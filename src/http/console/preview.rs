@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 
 use super::find::{namespaces, one_namespace, without_ai};
+use super::keys::ConfigKeyJson;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
@@ -55,24 +55,50 @@ fn compared(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 #[derive(Debug, Serialize)]
-struct ComparedJson<Items> {
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "NamespaceComparison")
+)]
+pub(super) struct ComparedJson<Items> {
     equal: usize,
     differing: Items,
 }
 
-fn difference(found: &Difference) -> Value {
+/// A config that differs between two namespaces. A side is null if the config does not exist there.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ConfigDifferenceJson<'a> {
+    group_name: Option<&'a str>,
+    data_id: Option<&'a str>,
+    from: Option<ComparedVersionJson>,
+    to: Option<ComparedVersionJson>,
+}
+
+/// One side of a comparison.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+struct ComparedVersionJson {
+    id: String,
+    modified_ms: i64,
+}
+
+fn difference(found: &Difference) -> ConfigDifferenceJson<'_> {
     let side = |entry: &Option<Arc<Entry>>| {
-        entry
-            .as_ref()
-            .map(|entry| json!({"id": entry.id.0.to_string(), "modifiedMs": entry.modified_ms}))
+        entry.as_ref().map(|entry| ComparedVersionJson {
+            id: entry.id.0.to_string(),
+            modified_ms: entry.modified_ms,
+        })
     };
     let key = found.from.as_ref().or(found.to.as_ref()).map(|entry| &entry.key);
-    json!({
-        "groupName": key.map(|key| key.group()),
-        "dataId": key.map(|key| key.data_id()),
-        "from": side(&found.from),
-        "to": side(&found.to),
-    })
+    ConfigDifferenceJson {
+        group_name: key.map(|key| key.group()),
+        data_id: key.map(|key| key.data_id()),
+        from: side(&found.from),
+        to: side(&found.to),
+    }
 }
 
 fn deleted(call: Call<'_>) -> Result<HandlerOutput> {
@@ -91,14 +117,23 @@ fn deleted(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn end(row: &History) -> Value {
-    json!({
-        "namespaceId": row.key.public_namespace(),
-        "groupName": row.key.group(),
-        "dataId": row.key.data_id(),
-        "deletedMs": row.at_ms,
-        "user": row.user,
-    })
+/// A deleted config.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DeletedConfigJson<'a> {
+    #[serde(flatten)]
+    key: ConfigKeyJson,
+    deleted_ms: i64,
+    user: &'a str,
+}
+
+fn end(row: &History) -> DeletedConfigJson<'_> {
+    DeletedConfigJson {
+        key: (&row.key).into(),
+        deleted_ms: row.at_ms,
+        user: &row.user,
+    }
 }
 
 /// Clients that listen to a config, and whether they have the newest version. Lists up to `first` of them, outdated
@@ -116,13 +151,32 @@ fn listeners(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
+/// The number of listeners that were notified.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct NotifiedListenersJson {
+    count: usize,
+}
+
 /// Notifies again the clients that do not have the newest version.
 fn notify(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let services = Arc::clone(call.services);
-    call.reply_later(
-        async move { Ok(json!({"count": services.configs.listeners.notify_outdated(&key).await})) },
-    )
+    call.reply_later(async move {
+        let count = services.configs.listeners.notify_outdated(&key).await;
+        Ok(NotifiedListenersJson { count })
+    })
+}
+
+/// A user's permissions on a config.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct ConfigPermissionsJson {
+    write: bool,
+    /// Number of approvals that a change requires.
+    approvals: u32,
+    /// Whether the user may make emergency changes.
+    emergency: bool,
 }
 
 /// The user's permissions on a config, other than read.
@@ -131,9 +185,11 @@ fn rights(call: Call<'_>) -> Result<HandlerOutput> {
     let write = call.permit(&Resource::config(&key), Action::Write).is_ok();
     let proposals = &call.services.proposals;
     let emergency = proposals.may_act_in_emergencies(&call.who);
-    call.reply(
-        json!({"write": write, "approvals": proposals.required_approvals(&key), "emergency": emergency}),
-    )
+    call.reply(ConfigPermissionsJson {
+        write,
+        approvals: proposals.required_approvals(&key),
+        emergency,
+    })
 }
 
 /// Returns those of the given configs that the user may not write, for tools that write in bulk. `configs` is a JSON

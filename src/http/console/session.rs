@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::http::{cookie, guard};
+use crate::service::access::effective::Rule;
+use crate::service::access::sso::LoginMethods;
+use crate::service::access::user_list::NoRoleNotice;
 use crate::service::access::{AccessRequirement, Area, Credentials, Identity};
 use engine::error::Result;
 
@@ -15,6 +18,37 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/session" Open Nothing V3 session;
     Delete "/v3/console/rnacos/session" Open Nothing V3 end;
 };
+
+/// The current user, and what the console needs before a login.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SessionJson<'a> {
+    /// Null without a session.
+    user: Option<String>,
+    is_administrator: bool,
+    needs_login: bool,
+    /// Whether the first administrator must be created.
+    needs_setup: bool,
+    /// Present for an external account without a role.
+    outsider: Option<NoRoleNotice>,
+    /// Whether the LDAP server is failing.
+    company_is_silent: bool,
+    login_offer: LoginMethods,
+    /// Whether applications must authenticate.
+    logins_required: bool,
+    version: &'static str,
+    node: u64,
+    cluster: &'a str,
+    health_checks: String,
+    /// Absent for administrators. The console offers only the permitted actions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    permissions: Option<Vec<Rule>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_colour: Option<&'a str>,
+}
 
 /// The console user with their permissions, and whether a login or a first administrator is required. With
 /// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
@@ -43,33 +77,24 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
         let user = (who != Identity::Nobody).then(|| who.name().to_owned());
         let needs_login = access.requires_auth(Area::Access);
         let is_administrator = !needs_login || access.permit(&who, &AccessRequirement::Administrator).is_ok();
-        let mut session = json!({
-            "user": user,
-            "isAdministrator": is_administrator,
-            "needsLogin": needs_login && who == Identity::Nobody,
-            "needsSetup": access.needs_first_administrator(),
-            "outsider": access.no_role_notice(&who).filter(|_| needs_login),
-            "companyIsSilent": access.ldap_failure().is_some(),
-            "loginOffer": access.login_methods(),
-            "loginsRequired": access.requires_auth(Area::Applications),
-            "version": env!("CARGO_PKG_VERSION"),
-            "node": services.node.id(),
-            "cluster": services.node.cluster_name(),
-            "healthChecks": services.naming.registry.health_checks().to_string(),
-        });
-        if !is_administrator {
-            // The console offers only the actions that the user is permitted.
-            session["permissions"] = json!(access.rules_of(&who));
-        }
         let node = &services.node;
-        for (field, value) in [
-            ("clusterName", &node.cluster.title),
-            ("clusterColour", &node.cluster.colour),
-        ] {
-            if let Some(value) = value {
-                session[field] = value.as_str().into();
-            }
-        }
+        let session = SessionJson {
+            user,
+            is_administrator,
+            needs_login: needs_login && who == Identity::Nobody,
+            needs_setup: access.needs_first_administrator(),
+            outsider: access.no_role_notice(&who).filter(|_| needs_login),
+            company_is_silent: access.ldap_failure().is_some(),
+            login_offer: access.login_methods(),
+            logins_required: access.requires_auth(Area::Applications),
+            version: env!("CARGO_PKG_VERSION"),
+            node: node.id(),
+            cluster: node.cluster_name(),
+            health_checks: services.naming.registry.health_checks().to_string(),
+            permissions: (!is_administrator).then(|| access.rules_of(&who)),
+            cluster_name: node.cluster.title.as_deref(),
+            cluster_colour: node.cluster.colour.as_deref(),
+        };
         let mut reply = dialect.reply(session);
         let renewed = token
             .filter(|_| is_used)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use serde::Serialize;
 
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
@@ -64,13 +64,22 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
     })
 }
 
+/// A new webhook.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct CreatedWebhookJson {
+    number: u32,
+    /// The key for signatures, which cannot be retrieved later.
+    secret: String,
+}
+
 /// Adds a webhook. Only this response contains the secret.
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let change = requested_hook_change(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
-        Ok(json!({"number": number, "secret": secret}))
+        Ok(CreatedWebhookJson { number, secret })
     })
 }
 

@@ -96,6 +96,7 @@ impl InstanceJson<'_> {
 /// An instance's health as shown in the console. Times are Unix time in milliseconds. Values that no node knows are
 /// omitted.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(in crate::http) struct HealthJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,6 +110,11 @@ pub(in crate::http) struct HealthJson<'a> {
 }
 
 #[derive(Debug, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "HealthCheck")
+)]
 #[serde(rename_all = "camelCase")]
 struct CheckJson<'a> {
     at_ms: i64,
@@ -135,6 +141,11 @@ impl<'a> HealthJson<'a> {
 
 /// An instance with its health details.
 #[derive(Debug, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "{Instance}WithHealth")
+)]
 pub(in crate::http) struct WithHealth<'a, Instance> {
     #[serde(flatten)]
     pub(in crate::http) instance: Instance,

@@ -252,6 +252,8 @@ fn handle(call: Call<'_>) -> Result<HandlerOutput> {
     {
         return Ok(HandlerOutput::Ready(route.dialect.refuse(status, &text)));
     }
+    #[cfg(feature = "openapi")]
+    let call = crate::http::openapi::record_parameters(call);
     (route.handler)(call)
 }
 

@@ -19,6 +19,7 @@ const DAY_MS: i64 = 24 * 3_600 * 1_000;
 
 /// An API token as shown in lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ListedApiToken {
     /// Name of the API token.

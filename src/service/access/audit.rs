@@ -32,6 +32,7 @@ pub struct AuditFilter {
 
 /// A row of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct AuditLogRow {
     /// Number of the row; increases with each change.
@@ -67,6 +68,7 @@ pub struct AuditLogRow {
 
 /// A page of rows, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct AuditPage {
     /// The rows.
     pub items: Vec<AuditLogRow>,

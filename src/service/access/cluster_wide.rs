@@ -18,6 +18,7 @@ const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Requests that would be rejected if logins were required, from all nodes and the last day.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterObservedRequests {
     /// False if nothing is recorded, because there is no administrator yet or the settings do not require it.
@@ -30,6 +31,7 @@ pub struct ClusterObservedRequests {
 
 /// Logins on all nodes since each node started.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterLogins {
     /// IDs of members that did not respond.

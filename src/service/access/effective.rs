@@ -7,6 +7,7 @@ use domain::access::{Action, Resource};
 
 /// Permissions of a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct EffectivePermissions {
     /// Name of the user.
@@ -26,6 +27,11 @@ pub struct EffectivePermissions {
 
 /// A permission of a role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "PermissionRule")
+)]
 pub struct Rule {
     /// The role.
     pub role: String,
@@ -37,6 +43,7 @@ pub struct Rule {
 
 /// Whether a resource may be read and written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct Decision {
     /// The resource.
     pub resource: String,

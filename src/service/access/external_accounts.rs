@@ -42,6 +42,7 @@ pub struct ExternalAuthenticator {
 
 /// An external account that cannot log in, because another user has its name. An administrator can link the two.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct UnlinkedAccount {
     /// The name that its user would have.

@@ -24,6 +24,7 @@ pub(crate) const LISTED_MAX: usize = 1_000;
 
 /// Result of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum LoginResult {
     /// Successful.
@@ -36,6 +37,7 @@ pub enum LoginResult {
 
 /// Identical login events within one minute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Login {
     /// What happened.

@@ -44,6 +44,7 @@ pub struct UnauthorizedRequest<'a> {
 
 /// Requests of the same kind from the same client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ObservedRequests {
     /// Address of the client.

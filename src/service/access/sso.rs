@@ -16,6 +16,7 @@ use domain::access::{ADMINISTRATOR, Account, TokenError};
 
 /// Login methods that the login page offers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct LoginMethods {
     /// False if password login is disabled for console users. Local administrators can always use it.

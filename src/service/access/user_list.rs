@@ -18,6 +18,7 @@ pub(in crate::service) type LastLogins = BTreeMap<String, i64>;
 
 /// A user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ListedUser {
     /// Local user name.
@@ -44,6 +45,7 @@ pub struct ListedUser {
 
 /// Information for a logged-in user who has no role.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NoRoleNotice {
     /// Administrators who can assign a role. The list is truncated if there are many.

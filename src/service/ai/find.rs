@@ -14,6 +14,7 @@ use domain::model::{NamespaceId, PageRequest};
 
 /// An entry of the AI registry in a list.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct AiSearchHit {
     kind: StoredKind,

@@ -65,6 +65,7 @@ pub struct ClientCounterKey(u64);
 
 /// Request statistics of a client over the last few minutes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct BusyClient {
     /// Address of the client.
@@ -94,6 +95,7 @@ pub struct BusyClient {
 
 /// The busiest clients of all nodes.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterBusiestClients {
     /// IDs of members that did not respond.

@@ -24,6 +24,7 @@ const APPLY_LAG_MAX: u64 = 10_000;
 
 /// A member's self-reported state. For an unresponsive member, only the ID and address are known.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberState {
     /// ID of the member.
@@ -75,6 +76,7 @@ pub struct MemberState {
 
 /// The role that a member reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
     /// Leads the cluster.
@@ -93,6 +95,7 @@ pub enum MemberRole {
 
 /// The [`Space`] that a member reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum MemberSpace {
     /// The member accepts writes.
@@ -109,6 +112,7 @@ pub enum MemberSpace {
 
 /// The state of a member's data directory.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct DataDirState {
     /// True if the member counts toward the quorum, and is not far behind the leader.

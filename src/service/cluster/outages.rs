@@ -19,6 +19,7 @@ const OUTAGES_MAX: usize = 20;
 
 /// A period without a connection to a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberOutage {
     /// Time at which the outage was detected, as Unix time in milliseconds.

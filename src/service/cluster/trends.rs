@@ -25,6 +25,11 @@ const POINTS_PER_DAY: usize = 288;
 
 /// Load of a node during an interval. Rates are per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "TrendPoint")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Point {
     /// End of the interval, as Unix time in milliseconds.
@@ -119,6 +124,7 @@ fn mean(points: &[Point]) -> Point {
 
 /// Points of a node.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct NodeTrend {
     /// ID of the node.
     pub node: u64,

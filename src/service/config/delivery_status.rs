@@ -17,6 +17,7 @@ type LatestMd5s = BTreeMap<String, String>;
 
 /// The listeners of a config and their delivery status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct DeliveryStatus {
     /// Number of listeners.
@@ -31,6 +32,7 @@ pub struct DeliveryStatus {
 
 /// A client that listens to a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct ListeningClient {
     /// Whether the client has the latest content of the version that applies to it.
@@ -53,6 +55,7 @@ pub struct ListeningClient {
 
 /// The delivery status across all nodes.
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterDeliveryStatus {
     /// MD5 of the stable version; empty if there is none.

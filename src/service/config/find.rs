@@ -73,6 +73,7 @@ pub struct Hit {
 
 /// A line of content, or the part of a long line around a match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct Line {
     number: usize,
     text: String,

@@ -27,6 +27,7 @@ pub struct Difference {
 
 /// The listeners of a config, and those of them that would see a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct GrayRuleMatches {
     /// Number of listeners.

@@ -28,6 +28,7 @@ pub(in crate::service) type ReasonUses = BTreeMap<u64, (u64, i64, String)>;
 
 /// A config version, prompt or skill that the release changed.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct UndoItem {
     pub(in crate::service) namespace_id: String,
@@ -43,6 +44,7 @@ pub struct UndoItem {
 
 /// What the undo does to a version.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(in crate::service) enum UndoEffect {
     Create,

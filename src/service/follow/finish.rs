@@ -36,6 +36,7 @@ const PAUSED: &str = "sync: paused, so the two registries may differ; resume it 
 
 /// An application that still uses the remote registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RemainingClient {
     /// Namespace, group and name of a service; empty for an application that is only connected.

@@ -23,6 +23,11 @@ use engine::error::Error;
 
 /// The writes of the initial sync.
 #[derive(Debug, Default, Serialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "SyncPlan")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct Preview {
     /// Whether a sync base shows which side has changed. Without one, everything that exists on only one side counts as
@@ -40,6 +45,7 @@ pub struct Preview {
 
 /// One write.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedWrite {
     /// Kind and name, such as `config prod/shop/app.yaml`.

@@ -13,6 +13,7 @@ pub(super) const NAMES_MAX: usize = 100;
 
 /// Progress of the sync.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Report {
     /// The node that runs the sync.
@@ -63,6 +64,7 @@ pub struct Report {
 
 /// State about the remote registry that the next leader needs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct HandoverState {
     /// ID of the cluster at the other site; empty until it is known.
@@ -75,6 +77,7 @@ pub(super) struct HandoverState {
 
 /// A different cluster that responds at the address of the other site.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct RestoredSite {
     /// ID of the cluster.
     pub(super) site: String,
@@ -90,6 +93,7 @@ impl HandoverState {
 
 /// Numbers of pending removals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct PendingRemovals {
     /// Removals that are waiting for another listing.

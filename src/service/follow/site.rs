@@ -16,6 +16,7 @@ const ROUTE: &str = "/v3/console/rnacos/follow/site";
 
 /// The information that a cluster provides to a cluster that copies from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Site {
     /// ID of the cluster.
@@ -26,6 +27,7 @@ pub struct Site {
 
 /// A namespace that belongs to another site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct CopiedNamespace {
     /// ID of the namespace.

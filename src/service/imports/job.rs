@@ -74,6 +74,11 @@ struct Progress {
 
 /// State of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ImportJobState")
+)]
 #[serde(rename_all = "camelCase")]
 enum State {
     Running,
@@ -84,6 +89,11 @@ enum State {
 
 /// A job as operators see it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ImportJob")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct JobStatus {
     /// The node that runs the job.
@@ -104,6 +114,10 @@ pub struct JobStatus {
     /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
     /// The same as the report of `rnacos import`. While the job runs, it has only counts.
+    #[cfg_attr(
+        feature = "openapi",
+        schemars(with = "migration::report::ReportJson<'static>")
+    )]
     report: Value,
 }
 
@@ -371,12 +385,11 @@ impl Job {
     fn status(&self, node: u64) -> JobStatus {
         let progress = self.progress();
         let intake = &progress.intake;
-        let mut report = intake.report.json(self.dry_run);
-        if progress.state == State::Running
-            && let Some(report) = report.as_object_mut()
-        {
-            report.retain(|name, _| name == "dryRun" || name == "counts");
-        }
+        let report = if progress.state == State::Running {
+            intake.report.counts_json(self.dry_run)
+        } else {
+            intake.report.json(self.dry_run)
+        };
         JobStatus {
             node,
             state: progress.state,

@@ -21,6 +21,7 @@ const KEY_BYTES_MAX: usize = 512;
 
 /// All settings of a namespace.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NamespaceSettingsView {
     namespace_id: String,

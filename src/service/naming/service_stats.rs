@@ -12,6 +12,7 @@ pub const SERVICES_MAX: usize = 200;
 
 /// Additional statistics of a service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct ServiceStats {
     /// Number of subscribers.

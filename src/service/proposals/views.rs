@@ -26,6 +26,7 @@ type Read<T> = std::result::Result<T, ReadError>;
 
 /// A proposal in a list.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ListedProposal {
     #[serde(flatten)]
@@ -42,6 +43,7 @@ pub struct ListedProposal {
 
 /// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
 #[derive(Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct ApprovalRulesView {
     rules: Vec<Rule>,
     programs: BTreeMap<String, u64>,

@@ -14,6 +14,11 @@ const ATTEMPTS_PER_HOOK_MAX: usize = 50;
 
 /// An attempt to send a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "WebhookDelivery")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Attempt {
     /// Start time, as Unix time in milliseconds.

@@ -11,6 +11,11 @@ use domain::state::{ReadError, Record};
 
 /// A kind of event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "WebhookEventKind")
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// Configs are published and deleted.
@@ -33,6 +38,11 @@ pub enum Kind {
 
 /// The events that a hook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "WebhookFilter")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Filter {
     /// Kinds of events.

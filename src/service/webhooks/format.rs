@@ -17,6 +17,11 @@ pub(super) const SECRET_PREFIX: &str = "whsec_";
 
 /// Format of the messages of a hook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "WebhookFormat")
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Format {
     /// JSON with all details, signed according to Standard Webhooks.

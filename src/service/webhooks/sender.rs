@@ -31,6 +31,7 @@ pub(super) fn new_secret(key: [u8; 32]) -> String {
 
 /// The response of a receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReceiverResponse {
     /// Whether the receiver accepted the message.

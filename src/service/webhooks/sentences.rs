@@ -9,6 +9,7 @@ use domain::state::Record;
 
 /// Language of chat messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub enum Language {
     /// English.
     #[default]

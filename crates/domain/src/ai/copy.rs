@@ -18,6 +18,11 @@ use crate::model::Md5;
 
 /// Settings shared by all versions of a prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "AiResourceSettings")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
     /// Description of the prompt or skill.
@@ -32,6 +37,7 @@ pub struct Settings {
 
 /// A version of a prompt or skill, with all data needed to copy it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct VersionCopy {
     /// Prompt or skill.
@@ -59,6 +65,7 @@ pub struct VersionCopy {
     pub md5: Option<Md5>,
     /// The stored content; empty until it has been fetched.
     #[serde(serialize_with = "write_content", deserialize_with = "read_content")]
+    #[cfg_attr(feature = "openapi", schemars(with = "String", extend("contentEncoding" = "base64")))]
     pub content: Bytes,
 }
 

@@ -34,6 +34,11 @@ pub const LATEST: &str = "latest";
 
 /// Kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "AiResourceKind")
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// A text template for a language model.
@@ -73,6 +78,11 @@ pub struct Key {
 
 /// State of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "AiVersionState")
+)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
     /// Still editable, and visible only to editors.

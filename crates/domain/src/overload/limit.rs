@@ -14,6 +14,7 @@ const USER_BYTES_MAX: usize = 256;
 
 /// A client limit. Its values apply per address and per node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Limit {
     /// An address or a network; empty for all.

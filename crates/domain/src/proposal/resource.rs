@@ -20,6 +20,7 @@ const FILES_SHOWN_BYTES_MAX: usize = 1 << 20;
 
 /// A prompt or a skill before or after a proposed change. The fields are those of [`Resource`].
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ResourceView {
     description: Box<str>,
@@ -35,6 +36,7 @@ pub struct ResourceView {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct ResourceVersionView {
     version: Box<str>,
     state: State,
@@ -42,6 +44,7 @@ struct ResourceVersionView {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct ResourceContentView {
     version: Box<str>,
     #[serde(flatten)]
@@ -49,6 +52,7 @@ struct ResourceContentView {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 enum Content {
     Prompt(Prompt),
@@ -58,6 +62,7 @@ enum Content {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 struct SkillFileView {
     path: String,

@@ -10,6 +10,7 @@ use crate::syntax::{self, Format};
 
 /// A proposal with its approval status, for display.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ProposalView {
     /// The proposal.
@@ -61,6 +62,7 @@ pub enum Warning {
 
 /// Proposed content, together with the currently published content.
 #[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedContent {
     /// The proposed content; `None` if the config is removed.
@@ -95,6 +97,7 @@ pub struct ProposedContent {
 
 /// An earlier scheduled change of the same config.
 #[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct EarlierScheduledChange {
     /// ID of its proposal.
     pub id: u64,

@@ -41,6 +41,11 @@ const NAMES_MAX: usize = 100;
 
 /// An approval rule of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "ApprovalRule")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rule {
     /// Group pattern, with `*` as a wildcard; empty for all groups.
@@ -57,6 +62,7 @@ pub struct Rule {
 
 /// The effect of approval rules on the users of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RulesPreview {
     /// For each rule, the first users who could approve everything that it covers.

@@ -9,6 +9,11 @@ pub const PATTERNS_MAX: usize = 100;
 
 /// How a config with a syntax error is handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "SyntaxMode")
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Mode {
     /// The syntax is not checked.
@@ -34,6 +39,11 @@ impl Mode {
 
 /// The mode for some configs of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "SyntaxRule")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
     /// Data ID pattern, with `*` as a wildcard.
@@ -44,6 +54,11 @@ pub struct Rule {
 
 /// The rules of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "openapi",
+    derive(schemars::JsonSchema),
+    schemars(rename = "SyntaxRules")
+)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rules {
     /// The default mode, for configs that match no pattern.

@@ -7,6 +7,7 @@ const WARNING_THRESHOLD: f64 = 0.8;
 
 /// Usage of one limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct LimitUsage {
     /// Name of the limit: one of the constants below, or a name added by a later version.

@@ -1,0 +1,135 @@
+//! Descriptions of the operations for logins, users, API tokens and the audit log. See [`crate::http::openapi`].
+
+use super::AccessTokenJson;
+use super::extensions::{AuthRequirementJson, AuthSwitchJson, CreatedApiTokenJson};
+use crate::http::openapi::{Operation, Parameter, Response, data, json, json_lines, operations, parameters};
+use crate::http::pages::PageJson;
+use crate::service::access::api_tokens::ListedApiToken;
+use crate::service::access::audit::{AuditLogRow, AuditPage};
+use crate::service::access::cluster_wide::{ClusterLogins, ClusterObservedRequests};
+use crate::service::access::effective::EffectivePermissions;
+use crate::service::access::external_accounts::UnlinkedAccount;
+use crate::service::access::user_list::ListedUser;
+use crate::service::activity::{ActivityPage, Change};
+
+#[rustfmt::skip]
+const AUDIT_FILTER: &[Parameter] = parameters! {
+    Optional "user": String, "Only entries of this user.";
+    Optional "action": String, "Only entries whose action contains this text.";
+    Optional "target": String, "Only entries whose target contains this text.";
+    Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
+    Optional "toMs": i64, "End of the time range, as Unix time in milliseconds.";
+};
+
+#[rustfmt::skip]
+const ACTIVITY_FILTER: &[Parameter] = parameters! {
+    Optional "part": String, "Only entries that contain this text.";
+    Optional "namespaceId": String, "Only entries in this namespace.";
+    Optional "kind": String, "Comma-separated values of `StoredKind`.";
+    Optional "name": String, "Only entries about the resource with this name.";
+    Optional "release": u64, "Only entries of this release.";
+    Optional "emergency": bool, "Only emergency changes.";
+};
+
+#[rustfmt::skip]
+const CURSOR: &[Parameter] = parameters! {
+    Optional "below": u64, "The value of `next` in the previous page.";
+    Optional "pageSize": u64, "Number of entries in a page. The default is 100, and the maximum is 1000.";
+};
+
+#[rustfmt::skip]
+pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
+    /// Logs in, and returns an access token.
+    Post "/v3/auth/user/login" login {
+        Required "username": String, "The user.";
+        Required "password": String, "The password.";
+    } => json::<AccessTokenJson<'_>>();
+
+    /// Completes an SSO login. Identity providers that were configured for r-nacos redirect the browser here.
+    Get "/rnacos/p/login" completeSsoLogin {
+        Optional "state": String, "The state from the authorization request.";
+        Optional "code": String, "The authorization code.";
+        Optional "error": String, "The error code of the provider.";
+        Optional "iss": String, "The issuer.";
+    } => Response::Redirect;
+
+    /// Searches the audit log, newest entries first.
+    Get "/v3/console/rnacos/audit" searchAuditLog [AUDIT_FILTER, CURSOR] => data::<AuditPage>();
+
+    /// Exports all matching entries of the audit log.
+    Get "/v3/console/rnacos/audit/export" exportAuditLog [AUDIT_FILTER] => json_lines::<AuditLogRow>();
+
+    /// Searches the part of the audit log that the user may read.
+    Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR] => data::<ActivityPage>();
+
+    /// Exports all matching entries that the user may read.
+    Get "/v3/console/rnacos/activity/export" exportActivity [AUDIT_FILTER, ACTIVITY_FILTER] => json_lines::<Change>();
+
+    /// Lists users with their login source, roles and last login.
+    Get "/v3/console/rnacos/access/users" listUsers {
+        Required "pageNo": u32, "Page number, starting at 1.";
+        Required "pageSize": u32, "Number of users in a page.";
+        Optional "username": String, "Only users whose name contains this text.";
+    } => data::<PageJson<Vec<ListedUser>>>();
+
+    /// Assigns the role `ROLE_ADMIN` to a user.
+    Post "/v3/console/rnacos/access/administrators" addAdministrator {
+        Required "username": String, "The user.";
+    } => data::<bool>();
+
+    /// Locks or unlocks a user.
+    Put "/v3/console/rnacos/access/users/lock" lockUser {
+        Required "username": String, "The user.";
+        Required "locked": bool, "False unlocks the user.";
+    } => data::<String>();
+
+    /// Lists external accounts that cannot log in because another user has the same name.
+    Get "/v3/console/rnacos/access/users/strangers" listUnlinkedAccounts => data::<Vec<UnlinkedAccount>>();
+
+    /// Links a user to an external account, which replaces the password.
+    Put "/v3/console/rnacos/access/users/link" linkUser {
+        Required "username": String, "The user.";
+        Required "source": String, "The source of the account, from `listUnlinkedAccounts`.";
+        Required "id": String, "The ID of the account in its source.";
+        Optional "name": String, "The name of the account in its source.";
+    } => data::<String>();
+
+    /// Lists the requests that would be rejected if authentication were required.
+    Get "/v3/console/rnacos/access/observed" listObservedRequests => data::<ClusterObservedRequests>();
+
+    /// Lists recent successful and failed logins.
+    Get "/v3/console/rnacos/access/logins" listLogins => data::<ClusterLogins>();
+
+    /// Returns whether applications must authenticate.
+    Get "/v3/console/rnacos/access/required" getAuthRequirement => data::<AuthRequirementJson>();
+
+    /// Sets whether applications must authenticate.
+    Put "/v3/console/rnacos/access/required" setAuthRequirement {
+        Required "required": bool, "The new value.";
+        Optional "force": bool, "Requires authentication even if recent requests would have been rejected.";
+    } => data::<AuthSwitchJson>();
+
+    /// Lists API tokens.
+    Get "/v3/console/rnacos/access/tokens" listApiTokens => data::<Vec<ListedApiToken>>();
+
+    /// Creates an API token.
+    Post "/v3/console/rnacos/access/tokens" createApiToken {
+        Required "name": String, "The name of the token.";
+        Required "role": String, "The role whose permissions the token has.";
+        Optional "days": u32, "Validity in days. The default is 90.";
+    } => data::<CreatedApiTokenJson>();
+
+    /// Revokes an API token.
+    Delete "/v3/console/rnacos/access/tokens" revokeApiToken {
+        Required "name": String, "The name of the token.";
+    } => data::<String>();
+
+    /// Returns the permissions of a user. With `type`, also whether the user may read and write a resource.
+    Get "/v3/console/rnacos/access/effective" getEffectivePermissions {
+        Required "username": String, "The user.";
+        Optional "type": String, "Type of the resource: `config`, `naming`, `ai` or `lock`.";
+        Optional "namespaceId": String, "Namespace of the resource.";
+        Optional "groupName": String, "Group of the resource.";
+        Optional "name": String, "Name of the resource.";
+    } => data::<EffectivePermissions>();
+};

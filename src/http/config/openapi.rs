@@ -1,0 +1,70 @@
+//! Descriptions of the operations for releases, proposals and rules. See [`crate::http::openapi`].
+
+use super::proposals::{SaveJson, SavedProposalJson};
+use super::releases::{ReleaseJson, ReleaseOutcomeJson};
+use crate::http::openapi::{Encoded, NAMESPACE, Operation, Parameter, data, operations, parameters};
+use crate::service::proposals::{ApprovalRulesView, ListedProposal};
+use domain::proposal::{self, review::ProposedContent};
+use domain::syntax;
+
+#[rustfmt::skip]
+const RELEASE_OPTIONS: &[Parameter] = parameters! {
+    Optional "dryRun": bool, "Like the field of the body.";
+    Optional "propose": bool, "Like the field of the body.";
+    Optional "atMs": i64, "Like the field of the body.";
+    Optional "reason": String, "Like the field of the body.";
+    Optional "emergencyReason": String, "Like the field of the body.";
+    Optional "partOf": u64, "Like the field of the body.";
+};
+
+#[rustfmt::skip]
+pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
+    /// Publishes, proposes, schedules or reverts config changes.
+    Post "/v3/console/rnacos/releases" createRelease (ReleaseJson) [RELEASE_OPTIONS] => data::<ReleaseOutcomeJson>();
+
+    /// Like `createRelease`, in the admin API.
+    Post "/v3/admin/rnacos/releases" createAdminRelease (ReleaseJson) [RELEASE_OPTIONS] => data::<ReleaseOutcomeJson>();
+
+    /// Lists the proposals that the user may read.
+    Get "/v3/console/rnacos/proposals" listProposals {
+        Optional "id": u64, "Only the proposal with this ID.";
+    } => data::<Vec<ListedProposal>>();
+
+    /// Opens a proposal, or replaces the contents of an open one.
+    Post "/v3/console/rnacos/proposals" saveProposal (SaveJson) {
+        Optional "dryRun": bool, "Like the field of the body.";
+    } => data::<SavedProposalJson>();
+
+    /// Reviews, schedules, publishes or withdraws a proposal.
+    Put "/v3/console/rnacos/proposals" updateProposal {
+        Required "id": u64, "The proposal.";
+        Required "action": String, "`approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`.";
+        Optional "revision": u64, "The revision that was reviewed. Required for `approve`, `schedule` and `publish`.";
+        Optional "text": String, "The comment for `reject` and `comment`.";
+        Optional "atMs": i64, "For `schedule`: Unix time in milliseconds. Without it, the schedule is removed.";
+    } => data::<bool>();
+
+    /// Returns the contents of a proposal, together with the published contents.
+    Get "/v3/console/rnacos/proposals/texts" getProposalContents {
+        Required "id": u64, "The proposal.";
+    } => data::<Vec<ProposedContent>>();
+
+    /// Returns the approval rules of a namespace. Administrators also get a preview of their effects.
+    Get "/v3/console/rnacos/approvals" getApprovalRules [NAMESPACE] {
+        Optional "rules": Encoded<Vec<proposal::Rule>>, "Previews these rules instead of the current ones.";
+    } => data::<ApprovalRulesView>();
+
+    /// Sets the approval rules of a namespace. Relaxing them requires an approved proposal.
+    Put "/v3/console/rnacos/approvals" setApprovalRules [NAMESPACE] {
+        Required "rules": Encoded<Vec<proposal::Rule>>, "A JSON array of rules.";
+    } => data::<bool>();
+
+    /// Returns the syntax check rules of a namespace.
+    Get "/v3/console/rnacos/syntax" getSyntaxRules [NAMESPACE] => data::<syntax::Rules>();
+
+    /// Sets the syntax check rules of a namespace.
+    Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE] {
+        Required "mode": syntax::Mode, "What happens to content with a syntax error.";
+        Optional "patterns": Encoded<Vec<syntax::Rule>>, "A JSON array of exceptions.";
+    } => data::<bool>();
+};

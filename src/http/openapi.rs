@@ -1,0 +1,181 @@
+//! Descriptions of the operations that Nacos does not have, from which a test generates docs/openapi.json.
+//!
+//! Schemas are derived from the types that handlers serialize and deserialize. Parameters are listed in the `openapi`
+//! module of each topic, and a test compares these lists with the names that the handlers read. Only tests compile this
+//! module: the server serves the generated file.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::marker::PhantomData;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+
+use super::recorder::Recorder;
+use super::reply::CodedJson;
+use super::routes::{Call, Route, Verb};
+
+/// Returns the schema of a type, and adds the definitions that it refers to.
+pub type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
+
+/// The description of a route.
+#[derive(Debug)]
+pub struct Operation {
+    /// Method of the route.
+    pub verb: Verb,
+    /// Path of the route.
+    pub path: &'static str,
+    /// The `operationId`. Generated clients name their functions after it, so it must not change.
+    pub id: &'static str,
+    /// Lines of the description.
+    pub description: &'static [&'static str],
+    /// Groups of parameters.
+    pub parameters: &'static [&'static [Parameter]],
+    /// The JSON body of the request, if there is one.
+    pub body: &'static [SchemaFn],
+    /// The response to a successful request.
+    pub response: Response,
+}
+
+/// A parameter in the query or the form body.
+#[derive(Debug)]
+pub struct Parameter {
+    /// Its name.
+    pub name: &'static str,
+    /// Whether a request must have it.
+    pub presence: Presence,
+    /// Its type.
+    pub schema: SchemaFn,
+    /// Its meaning.
+    pub description: &'static str,
+}
+
+/// Whether a request must have a parameter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// A request without it is rejected.
+    Required,
+    /// It has a default, or only some requests need it.
+    Optional,
+    /// The handler reads it, but the document omits it: an alias, or a parameter without an effect on this route.
+    Hidden,
+    /// An optional file in a multipart form.
+    Upload,
+}
+
+/// The response to a successful request.
+#[derive(Debug)]
+pub enum Response {
+    /// A JSON document.
+    Json(SchemaFn),
+    /// One JSON value on each line.
+    JsonLines(SchemaFn),
+    /// Content of this media type.
+    Media(&'static str),
+    /// A redirect with status 302.
+    Redirect,
+}
+
+/// True for the routes that must have a description: those that Nacos does not have, and the login that they need.
+pub fn is_described(route: &Route) -> bool {
+    route.path.contains("/rnacos") || route.path == "/v3/auth/user/login"
+}
+
+/// The schema of an error in API v3.
+pub fn error_schema(generator: &mut SchemaGenerator) -> Schema {
+    CodedJson::<String, Option<String>>::json_schema(generator)
+}
+
+/// A value in the envelope of API v3.
+pub(super) const fn data<T: JsonSchema>() -> Response {
+    Response::Json(CodedJson::<String, T>::json_schema)
+}
+
+/// A value without an envelope.
+pub(super) const fn json<T: JsonSchema>() -> Response {
+    Response::Json(SchemaGenerator::subschema_for::<T>)
+}
+
+/// One value on each line.
+pub(super) const fn json_lines<T: JsonSchema>() -> Response {
+    Response::JsonLines(SchemaGenerator::subschema_for::<T>)
+}
+
+/// The type of a parameter whose value is `T`, encoded as JSON.
+pub(super) struct Encoded<T>(PhantomData<T>);
+
+impl<T: JsonSchema> JsonSchema for Encoded<T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        format!("Encoded{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let content = generator.subschema_for::<T>();
+        json_schema!({"type": "string", "contentMediaType": "application/json", "contentSchema": content})
+    }
+}
+
+/// The parameters that the handler of an operation has read in this process, whether or not the requests had them.
+pub fn parameters_read(operation: &Operation) -> BTreeSet<String> {
+    Recorder::new(operation.verb.as_str(), operation.path).names()
+}
+
+/// Starts recording the parameters of a described route. Call it just before the handler, because access control also
+/// reads parameters.
+pub(super) fn record_parameters(mut call: Call<'_>) -> Call<'_> {
+    if is_described(call.route) {
+        call.params.recorder = Recorder::new(call.route.verb.as_str(), call.route.path);
+    }
+    call
+}
+
+/// Defines parameters, one on each line: presence, name, type and description.
+macro_rules! parameters {
+    ($($presence:ident $name:literal: $type:ty, $description:literal;)*) => {
+        &[$($crate::http::openapi::Parameter {
+            name: $name,
+            presence: $crate::http::openapi::Presence::$presence,
+            schema: schemars::SchemaGenerator::subschema_for::<$type>,
+            description: $description,
+        },)*]
+    };
+}
+pub(super) use parameters;
+
+/// Defines operations. Each has a doc comment, method, path, ID, the type of its JSON body in parentheses, shared groups
+/// of parameters in brackets, its own parameters in braces, and its response.
+macro_rules! operations {
+    ($(
+        $(#[doc = $line:literal])+
+        $verb:ident $path:literal $id:ident $(($body:ty))? $([$($group:ident),+])? $({$($own:tt)+})? => $response:expr;
+    )*) => {
+        &[$($crate::http::openapi::Operation {
+            verb: $crate::http::routes::Verb::$verb,
+            path: $path,
+            id: stringify!($id),
+            description: &[$($line),+],
+            parameters: &[$($($group,)+)? $($crate::http::openapi::parameters!($($own)+))?],
+            body: &[$(schemars::SchemaGenerator::subschema_for::<$body>)?],
+            response: $response,
+        },)*]
+    };
+}
+pub(super) use operations;
+
+/// Pagination in API v3.
+#[rustfmt::skip]
+pub(super) const PAGE: &[Parameter] = parameters! {
+    Optional "pageNo": u32, "Page number, starting at 1.";
+    Optional "pageSize": u32, "Number of items in a page. The default is 100.";
+};
+
+/// A namespace that is parsed as part of the name of a config.
+#[rustfmt::skip]
+pub(super) const NAMESPACE: &[Parameter] = parameters! {
+    Optional "namespaceId": String, "The namespace. The default is `public`.";
+    Hidden "groupName": String, "Only validated.";
+    Hidden "dataId": String, "Only validated.";
+};

@@ -1,0 +1,35 @@
+//! Records the names of the parameters that handlers read, so that a test can compare them with docs/openapi.json.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+/// Method and path of a route.
+type RouteKey = (&'static str, &'static str);
+
+/// The names for each route. They are literals in the handlers, which bounds the map.
+static NAMES: Mutex<BTreeMap<RouteKey, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
+
+/// Records names for one route. The default records nothing.
+#[derive(Debug, Default)]
+pub(super) struct Recorder(Option<RouteKey>);
+
+impl Recorder {
+    pub(super) fn new(method: &'static str, path: &'static str) -> Recorder {
+        Recorder(Some((method, path)))
+    }
+
+    pub(super) fn record(&self, name: &str) {
+        if let Some(route) = self.0 {
+            let mut all = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+            all.entry(route).or_default().insert(name.to_owned());
+        }
+    }
+
+    /// All names that were recorded for the route in this process.
+    pub(super) fn names(&self) -> BTreeSet<String> {
+        let all = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+        self.0
+            .and_then(|route| all.get(&route).cloned())
+            .unwrap_or_default()
+    }
+}

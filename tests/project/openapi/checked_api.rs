@@ -1,0 +1,350 @@
+//! A client that builds its requests from the document, and checks requests and responses against it.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use rnacos::http::openapi::{self, Operation, Presence, Response};
+use rnacos::http::table;
+use serde_json::{Value, json};
+use support::test_server::{HttpResponse, read_response};
+use support::wait::until;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+
+use super::described::{FORM, MULTIPART, parameters};
+use super::schemas::visit;
+use super::{DOCUMENT, path_template};
+
+/// Parameters that shared code reads for many operations, and that need no description: the names of API v1, the
+/// namespace of a config import, and the reason that every caller carries.
+const READ_BY_SHARED_CODE: [&str; 4] = ["tenant", "group", "import", "emergencyReason"];
+
+/// A service is listed as lost only after 30 seconds. `tests/suites/openapi` waits for one.
+const MAY_BE_EMPTY: &str = "listLostServices";
+
+pub(super) struct CheckedApi {
+    pub(super) server: SocketAddr,
+    /// Header lines with the credentials.
+    pub(super) headers: String,
+    /// The value for a variable in a path.
+    pub(super) path_variable: String,
+    document: Value,
+    validator: RefCell<Validator>,
+    /// For each operation that has succeeded, whether any of its responses contained data.
+    succeeded: BTreeMap<&'static str, bool>,
+    /// Operations and parameters for which an invalid request was sent.
+    probed: BTreeSet<(&'static str, &'static str)>,
+}
+
+impl CheckedApi {
+    pub(super) fn new(server: SocketAddr) -> CheckedApi {
+        let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
+        CheckedApi {
+            server,
+            headers: String::new(),
+            path_variable: String::new(),
+            validator: RefCell::new(Validator::new(&document)),
+            document,
+            succeeded: BTreeMap::new(),
+            probed: BTreeSet::new(),
+        }
+    }
+
+    /// Calls an operation, which must succeed, and returns its `data`. `params` is `a=1&b=2`, without percent-encoding.
+    pub(super) async fn call(&mut self, id: &str, params: &str) -> Value {
+        self.call_with(id, params, Value::Null).await
+    }
+
+    /// Like [`CheckedApi::call`], with a JSON body.
+    pub(super) async fn call_with(&mut self, id: &str, params: &str, body: Value) -> Value {
+        let (own, params) = (find(id), pairs(params));
+        self.check_request(own, &params, &body);
+        self.probe_parameters(own, &params, &body).await;
+        let response = until(id, async || {
+            let response = self.send(own, &params, &body).await;
+            if response.status == 503 {
+                Err(response)
+            } else {
+                Ok(response)
+            }
+        })
+        .await;
+        assert!(response.status < 400, "{id}: {response:?}");
+        let mut value = self.check_response(own, &response);
+        let data = value.get_mut("data").map(Value::take).unwrap_or(value);
+        *self.succeeded.entry(own.id).or_default() |= has_data(&data);
+        data
+    }
+
+    /// Repeats a call until its response contains data.
+    pub(super) async fn call_until_data(&mut self, id: &str, params: &str) -> Value {
+        until(id, async || Some(self.call(id, params).await).filter(has_data)).await
+    }
+
+    /// Calls an operation, which must fail with this status.
+    pub(super) async fn fail(&self, id: &str, params: &str, status: u16) {
+        let response = self.send(find(id), &pairs(params), &Value::Null).await;
+        assert_eq!(response.status, status, "{id}: {response:?}");
+        self.check_response(find(id), &response);
+    }
+
+    /// Asserts that each operation has returned data, and that its handler reads exactly the described parameters.
+    pub(super) fn assert_complete(&self) {
+        let mut wrong = Vec::new();
+        for own in table::operations() {
+            match self.succeeded.get(own.id) {
+                None => wrong.push(format!("{}: add a call to responses.rs", own.id)),
+                Some(false) if own.id != MAY_BE_EMPTY => {
+                    wrong.push(format!("{}: all responses were empty", own.id))
+                }
+                Some(_) => {}
+            }
+            let mut read = openapi::parameters_read(own);
+            for it in parameters(own) {
+                if !read.remove(it.name) && matches!(it.presence, Presence::Required | Presence::Optional) {
+                    wrong.push(format!("{}: the handler did not read `{}`", own.id, it.name));
+                }
+            }
+            read.retain(|name| !READ_BY_SHARED_CODE.contains(&name.as_str()));
+            wrong.extend(
+                read.iter()
+                    .map(|name| format!("{}: the parameter `{name}` is not described", own.id)),
+            );
+        }
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    }
+
+    fn operation(&self, own: &Operation) -> &Value {
+        &self.document["paths"][path_template(own.path).0][own.verb.as_str().to_ascii_lowercase()]
+    }
+
+    fn parameter_schema(&self, own: &Operation, name: &str) -> &Value {
+        let operation = self.operation(own);
+        let mut in_query = operation["parameters"].as_array().expect("parameters").iter();
+        let content = &operation["requestBody"]["content"];
+        let in_form = &content.get(FORM).unwrap_or(&content[MULTIPART])["schema"]["properties"][name];
+        let schema = in_query
+            .find(|it| it["name"] == name)
+            .map_or(in_form, |it| &it["schema"]);
+        assert!(schema.is_object(), "{} has no parameter {name}", own.id);
+        schema
+    }
+
+    fn check_request(&self, own: &Operation, params: &[(&str, &str)], body: &Value) {
+        for (name, text) in params {
+            let schema = self.parameter_schema(own, name);
+            let parsed = || serde_json::from_str(text).expect("JSON");
+            match schema.get("contentSchema") {
+                Some(content) => self.validate(own, content, &parsed()),
+                None if is_parsed(schema) => self.validate(own, schema, &parsed()),
+                None => self.validate(own, schema, &json!(text)),
+            }
+        }
+        if !body.is_null() {
+            self.validate(
+                own,
+                &self.operation(own)["requestBody"]["content"]["application/json"]["schema"],
+                body,
+            );
+        }
+    }
+
+    /// Checks that the server rejects a valid request without a required parameter, or with text in place of a number or
+    /// a boolean.
+    async fn probe_parameters(&mut self, own: &'static Operation, params: &[(&str, &str)], body: &Value) {
+        for it in parameters(own) {
+            let others: Vec<_> = params
+                .iter()
+                .copied()
+                .filter(|(name, _)| *name != it.name)
+                .collect();
+            let is_required = it.presence == Presence::Required;
+            if others.len() == params.len() {
+                assert!(!is_required, "{}: the request does not have {}", own.id, it.name);
+                continue;
+            }
+            if !self.probed.insert((own.id, it.name)) {
+                continue;
+            }
+            let mistyped = is_parsed(self.parameter_schema(own, it.name))
+                .then(|| [&others[..], &[(it.name, "x")]].concat());
+            for invalid in mistyped.into_iter().chain(is_required.then_some(others)) {
+                let response = self.send(own, &invalid, body).await;
+                assert!(response.status >= 400, "{} accepts {invalid:?}", own.id);
+                self.check_response(own, &response);
+            }
+        }
+    }
+
+    async fn send(&self, own: &Operation, params: &[(&str, &str)], body: &Value) -> HttpResponse {
+        let form = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(params)
+            .finish();
+        let content = &self.operation(own)["requestBody"]["content"];
+        let (query, media, body) = match body {
+            _ if content[FORM].is_object() => (String::new(), FORM, form),
+            _ if content[MULTIPART].is_object() => (
+                String::new(),
+                "multipart/form-data; boundary=part",
+                multipart(params),
+            ),
+            Value::Null => (form, FORM, String::new()),
+            body => (form, "application/json", body.to_string()),
+        };
+        let request = format!(
+            "{} /nacos{}?{query} HTTP/1.1\r\nhost: x\r\n{}content-type: {media}\r\ncontent-length: {}\r\n\r\n{body}",
+            own.verb.as_str(),
+            own.path.replace("{key}", &self.path_variable),
+            self.headers,
+            body.len()
+        );
+        let mut socket = TcpStream::connect(self.server).await.expect("a connection");
+        socket
+            .write_all(request.as_bytes())
+            .await
+            .expect("the request is sent");
+        read_response(&mut socket).await
+    }
+
+    /// Validates a response, and returns its JSON value or its text.
+    fn check_response(&self, own: &Operation, response: &HttpResponse) -> Value {
+        let responses = &self.operation(own)["responses"];
+        let error = (response.status >= 400).then_some(&responses["default"]);
+        let described = responses.get(response.status.to_string()).or(error);
+        let described = described.unwrap_or_else(|| panic!("{}: unexpected status: {response:?}", own.id));
+        let media = response.header("content-type").unwrap_or_default();
+        let media = media.split(';').next().unwrap_or_default();
+        let parse = |text: &str| serde_json::from_str::<Value>(text).expect("JSON");
+        if let Some(schema) = described.get("x-itemSchema") {
+            assert_eq!(media, "application/x-ndjson");
+            let lines = response.body.lines().map(parse).collect();
+            self.validate(own, &json!({"type": "array", "items": schema}), &lines);
+            return lines;
+        }
+        let Some(content) = described.get("content") else {
+            let is_redirect = matches!(own.response, Response::Redirect);
+            return json!(
+                response
+                    .header("location")
+                    .filter(|_| is_redirect)
+                    .unwrap_or(&response.body)
+            );
+        };
+        assert!(
+            content.get(media).is_some(),
+            "{}: unexpected content type: {response:?}",
+            own.id
+        );
+        let value = if media == "application/json" {
+            parse(&response.body)
+        } else {
+            json!(response.body)
+        };
+        self.validate(own, &content[media]["schema"], &value);
+        value
+    }
+
+    fn validate(&self, own: &Operation, schema: &Value, value: &Value) {
+        if let Err(error) = self.validator.borrow_mut().validate(schema, value) {
+            panic!("{}: {value}\n{error}", own.id);
+        }
+    }
+}
+
+/// Validates values against schemas of the document, and also rejects unknown fields.
+struct Validator {
+    compiler: boon::Compiler,
+    schemas: boon::Schemas,
+    /// By the JSON of the schema, because compiling takes most of the time.
+    compiled: BTreeMap<String, boon::SchemaIndex>,
+}
+
+impl Validator {
+    fn new(document: &Value) -> Validator {
+        let mut components = document["components"].clone();
+        components["schemas"]
+            .as_object_mut()
+            .expect("schemas")
+            .values_mut()
+            .for_each(reject_unknown_fields);
+        let mut compiler = boon::Compiler::new();
+        compiler
+            .add_resource("urn:document", json!({"components": components}))
+            .expect("a resource");
+        Validator {
+            compiler,
+            schemas: boon::Schemas::new(),
+            compiled: BTreeMap::new(),
+        }
+    }
+
+    fn validate(&mut self, schema: &Value, value: &Value) -> Result<(), String> {
+        let location = format!("urn:schema:{}", self.compiled.len());
+        let compiled = self
+            .compiled
+            .entry(schema.to_string())
+            .or_insert_with_key(|text| {
+                let mut root =
+                    serde_json::from_str(&text.replace("#/components", "urn:document#/components"))
+                        .expect("JSON");
+                reject_unknown_fields(&mut root);
+                self.compiler.add_resource(&location, root).expect("a resource");
+                self.compiler
+                    .compile(&location, &mut self.schemas)
+                    .expect("a valid schema")
+            });
+        self.schemas
+            .validate(value, *compiled)
+            .map_err(|error| format!("{error:#}"))
+    }
+}
+
+fn find(id: &str) -> &'static Operation {
+    table::operations()
+        .find(|own| own.id == id)
+        .unwrap_or_else(|| panic!("no operation {id}"))
+}
+
+fn pairs(params: &str) -> Vec<(&str, &str)> {
+    params
+        .split('&')
+        .filter_map(|pair| pair.split_once('='))
+        .collect()
+}
+
+fn multipart(params: &[(&str, &str)]) -> String {
+    let part = |(name, value): &(&str, &str)| {
+        format!("--part\r\ncontent-disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
+    };
+    params.iter().map(part).collect::<String>() + "--part--\r\n"
+}
+
+fn is_parsed(schema: &Value) -> bool {
+    schema["type"] == "integer" || schema["type"] == "boolean"
+}
+
+/// The document allows unknown fields, because later versions add some. The test must notice them.
+fn reject_unknown_fields(schema: &mut Value) {
+    visit(schema, &mut |part| {
+        if part.contains_key("properties") {
+            part.entry("additionalProperties").or_insert(json!(false));
+        }
+    });
+}
+
+/// False for null, an empty list and an empty page, which would match a wrong schema too.
+fn has_data(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => {
+            let mut pages = fields
+                .values()
+                .chain([value])
+                .filter_map(|it| it.get("pageItems"));
+            pages.all(has_data)
+        }
+        _ => true,
+    }
+}

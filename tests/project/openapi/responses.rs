@@ -1,0 +1,414 @@
+//! Calls every described operation on real servers, and validates the responses against the document.
+
+use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
+use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
+use serde_json::json;
+use support::accounts::{self, PASSWORD, administrator};
+use support::cluster::{Cluster, small_log_tuning};
+use support::grpc_node::Client;
+use support::provider::{CALLBACK, CLIENT, MockProvider, SECRET};
+use support::test_server::TestServer;
+use support::wait::until;
+
+use super::checked_api::CheckedApi;
+
+const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
+const CONFIG: &str = "groupName=g&dataId=a";
+
+/// One test, because only all calls together show that no operation and no parameter is missing.
+#[tokio::test(flavor = "multi_thread")]
+async fn responses_and_parameters_match_document() {
+    let provider = MockProvider::start().await;
+    let (backups, dns_port) = (tempfile::tempdir().expect("a directory"), support::ports::free());
+    let server = TestServer::open(&[
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_CLUSTER_NAME", "test"),
+        ("RNACOS_CLUSTER_COLOUR", "#1a7f37"),
+        ("RNACOS_BACKUP_DIR", &backups.path().to_string_lossy()),
+        ("RNACOS_BACKUP_TOKEN", BACKUP_TOKEN),
+        ("RNACOS_DNS_HOST", "127.0.0.1"),
+        ("RNACOS_DNS_PORT", &dns_port.to_string()),
+        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
+        ("RNACOS_OIDC_ISSUER", provider.issuer()),
+        ("RNACOS_OIDC_CLIENT_ID", CLIENT),
+        ("RNACOS_OIDC_CLIENT_SECRET", SECRET),
+        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK),
+    ])
+    .await;
+    let remote = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let admin = administrator(&server).await;
+    accounts::user(&server, &admin, "ann", "public:*:*", "rw").await;
+    let mut api = CheckedApi::new(server.address());
+    api.fail("listUsers", "", 403).await;
+    log_in(&mut api, "nacos").await;
+
+    let client = application(&server).await;
+    configs(&mut api, &server, &admin).await;
+    proposals(&mut api).await;
+    services(&mut api, &server).await;
+    operation(&mut api, &remote).await;
+    imports(&mut api, &remote).await;
+    sync(&mut api, &remote).await;
+    external_accounts(&mut api, &server, &provider).await;
+    access(&mut api).await;
+    membership(&mut api).await;
+    api.assert_complete();
+
+    drop(client);
+    server.close().await;
+    remote.close().await;
+    provider.stop().await;
+}
+
+async fn log_in(api: &mut CheckedApi, user: &str) {
+    let grant = api.call("login", &accounts::login(user)).await;
+    let token = grant["accessToken"].as_str().expect("a token");
+    api.headers = format!("authorization: Bearer {token}\r\n");
+}
+
+/// Connects a client that listens to a config, and both provides and calls a service.
+async fn application(server: &TestServer) -> Client {
+    let mut client = Client::at(server.grpc_address()).await;
+    let register = InstanceRequest {
+        group_name: "g".into(),
+        service_name: "shop".into(),
+        kind: "registerInstance".into(),
+        instance: Instance {
+            ip: "10.1.2.3".into(),
+            port: 80,
+            ..Instance::default()
+        },
+        ..InstanceRequest::default()
+    };
+    let subscribe = SubscribeServiceRequest {
+        group_name: "g".into(),
+        service_name: "shop".into(),
+        subscribe: true,
+        ..SubscribeServiceRequest::default()
+    };
+    let listen = ConfigBatchListenRequest {
+        listen: true,
+        config_listen_contexts: vec![ListenContext {
+            group: "g".into(),
+            data_id: "a".into(),
+            ..ListenContext::default()
+        }],
+        ..ConfigBatchListenRequest::default()
+    };
+    for response in [
+        client.ask(&register).await,
+        client.ask(&subscribe).await,
+        client.ask(&listen).await,
+    ] {
+        assert_eq!(response.body["resultCode"], 200, "{}", response.body);
+    }
+    client
+}
+
+async fn configs(api: &mut CheckedApi, server: &TestServer, admin: &str) {
+    for (path, form) in [
+        (
+            "/nacos/v3/admin/core/namespace",
+            "namespaceId=prod&namespaceName=prod",
+        ),
+        (
+            "/nacos/v3/admin/ai/prompt/draft",
+            "promptKey=hello&template=Hi&publish=true",
+        ),
+    ] {
+        let response = accounts::post(server, path, form, admin).await;
+        assert_eq!(response.status, 200, "{response:?}");
+    }
+    let change = |namespace, data_id, content| json!({"namespaceId": namespace, "groupName": "g", "dataId": data_id, "content": content});
+    let changes =
+        json!({"changes": [change("", "a", "x: 1"), change("prod", "a", "x: 2")], "reason": "first"});
+    api.call_with("createAdminRelease", "dryRun=true", changes.clone())
+        .await;
+    api.call_with("createRelease", "", changes).await;
+    let released = api
+        .call_with("createRelease", "", json!({"changes": [change("", "b", "x")]}))
+        .await;
+    api.call_with(
+        "createRelease",
+        "",
+        json!({"undo": {"releases": [released["release"]]}}),
+    )
+    .await;
+    api.call_with(
+        "createRelease",
+        "",
+        json!({"undo": {"reason": "no such release"}}),
+    )
+    .await;
+
+    api.call(
+        "searchConfigs",
+        "content=x&withText=true&withoutAi=true&pageNo=1&pageSize=9",
+    )
+    .await;
+    api.call("compareNamespaces", "from=public&to=prod").await;
+    api.call(
+        "compareEnvironments",
+        "namespaces=public,prod&withText=true&overlapping=true",
+    )
+    .await;
+    api.call("listDeletedConfigs", "").await;
+    api.call("listConfigListeners", &format!("{CONFIG}&first=5"))
+        .await;
+    api.call("notifyConfigListeners", CONFIG).await;
+    api.call("getConfigPermissions", CONFIG).await;
+    api.call(
+        "previewGrayRule",
+        &format!("{CONFIG}&grayType=beta&grayMatchRuleExp=10.1.2.3"),
+    )
+    .await;
+    api.call("searchAiRegistry", "").await;
+    api.call(
+        "setSyntaxRules",
+        r#"mode=warn&patterns=[{"dataId":"*.xml","mode":"off"}]"#,
+    )
+    .await;
+    api.call("getSyntaxRules", "").await;
+    api.call(
+        "updateNamespaceSettings",
+        r#"namespaceId=prod&colour=red&allow=["x"]&forbid=["y"]"#,
+    )
+    .await;
+    api.call("countNamespaceItems", "").await;
+}
+
+async fn proposals(api: &mut CheckedApi) {
+    let rules = r#"rules=[{"dataId":"a","approvals":1}]"#;
+    api.call("getApprovalRules", rules).await;
+    api.call("setApprovalRules", rules).await;
+    api.call("listNamespaceSettings", "").await;
+    let relaxed = json!({"rules": {"namespaceId": "public", "rules": []}, "reason": "relax"});
+    api.call_with("saveProposal", "dryRun=true", relaxed.clone())
+        .await;
+    api.call_with("saveProposal", "", relaxed).await;
+    let changes = json!([{"groupName": "g", "dataId": "a", "content": "x: 3", "desc": "new"}]);
+    let saved = api
+        .call_with("saveProposal", "", json!({"changes": changes, "reason": "three"}))
+        .await;
+    let id = format!("id={}", saved["id"]);
+    api.call("getProposalContents", &id).await;
+    api.call("updateProposal", &format!("{id}&action=comment&text=ready"))
+        .await;
+    let proposal = format!(
+        "{id}&revision={}",
+        api.call("listProposals", &id).await[0]["revision"]
+    );
+    let in_an_hour = rnacos::clock::wall_ms() + 3_600_000;
+    api.call(
+        "updateProposal",
+        &format!("{proposal}&action=schedule&atMs={in_an_hour}"),
+    )
+    .await;
+    api.call("listProposals", "").await;
+
+    log_in(api, "ann").await;
+    api.fail("searchAuditLog", "", 403).await;
+    api.call("getApprovalRules", "").await;
+    let proposal = format!(
+        "{id}&revision={}",
+        api.call("listProposals", &id).await[0]["revision"]
+    );
+    api.call("updateProposal", &format!("{proposal}&action=approve"))
+        .await;
+    api.call("listProposals", "").await;
+    log_in(api, "nacos").await;
+
+    api.call("searchAuditLog", "fromMs=1&pageSize=50&below=1000000")
+        .await;
+    api.call("exportAuditLog", "").await;
+    api.call("searchActivity", "emergency=false").await;
+    api.call("exportActivity", "").await;
+}
+
+async fn services(api: &mut CheckedApi, server: &TestServer) {
+    let over_http = "serviceName=cart&ip=10.0.0.7&port=80&metadata=zone=a";
+    assert_eq!(server.post("/nacos/v1/ns/instance", over_http).await.status, 200);
+    api.call("searchInstances", "address=10.&exact=false").await;
+    api.call("getServiceStats", r#"services=[["public","g","shop"]]"#)
+        .await;
+    api.call("getServiceDependencies", "groupName=g&serviceName=shop")
+        .await;
+    api.call("getServiceDnsName", "groupName=g&serviceName=shop")
+        .await;
+    let instance = json!([{
+        "namespaceId": "public", "groupName": "g", "serviceName": "shop", "ip": "10.1.2.3", "port": 80,
+        "clusterName": "DEFAULT",
+    }]);
+    api.call(
+        "setInstancesEnabled",
+        &format!("enabled=false&seconds=600&instances={instance}"),
+    )
+    .await;
+    api.call("searchInstances", "out=true").await;
+    api.call("listLostServices", "fromMs=0").await;
+    api.call("searchServices", "").await;
+    api.call("dismissLostService", "serviceName=cart").await;
+    api.call("dropRetainedInstances", "").await;
+}
+
+async fn operation(api: &mut CheckedApi, remote: &TestServer) {
+    for id in [
+        "checkHealth",
+        "scrapeMetrics",
+        "listMembers",
+        "getTrends",
+        "listClients",
+        "listClientProcesses",
+        "listBusiestClients",
+        "getScheduledBackups",
+        "downloadBackup",
+    ] {
+        api.call(id, "").await;
+    }
+    api.call("downloadBackupWithToken", &format!("token={BACKUP_TOKEN}"))
+        .await;
+    let page = api.call("getConsolePage", "").await;
+    let (_, asset) = page
+        .as_str()
+        .and_then(|page| page.split_once("assets/"))
+        .expect("an asset");
+    api.path_variable = asset.chars().take_while(|c| *c != '"').collect();
+    api.call("getConsoleAsset", "").await;
+
+    let limit = api
+        .call(
+            "createLimit",
+            "address=10.9.9.9&requests=5&writes=1&connections=1&observe=true&seconds=600",
+        )
+        .await;
+    api.call("listLimits", "").await;
+    api.call("deleteLimit", &format!("number={}", limit["number"]))
+        .await;
+
+    // Any route that accepts a POST can be the receiver.
+    let url = format!("http://{}/nacos/v1/ns/health/server", remote.address());
+    let options = r#"form=plain&language=en&on=true&filter={"kinds":["config"]}"#;
+    let created = api
+        .call("createWebhook", &format!("url={url}&name=ci&{options}"))
+        .await;
+    let hook = format!("number={}", created["number"]);
+    api.call("updateWebhook", &format!("{hook}&name=build")).await;
+    api.call("testWebhook", &hook).await;
+    let changes = json!({"changes": [{"groupName": "g", "dataId": "c", "content": "x"}]});
+    api.call_with("createRelease", "", changes).await;
+    api.call_until_data("listWebhookDeliveries", &hook).await;
+    api.call("listWebhooks", "").await;
+    api.call("resumeWebhook", &format!("{hook}&skip=true")).await;
+    api.call("deleteWebhook", &hook).await;
+}
+
+async fn imports(api: &mut CheckedApi, remote: &TestServer) {
+    let published = remote
+        .post("/nacos/v1/cs/configs", "group=g&dataId=remote&content=x")
+        .await;
+    assert_eq!(published.status, 200);
+    let items = json!([
+        {"item": "namespace", "id": "test", "name": "test"},
+        {"item": "config", "namespace": "test", "group": "g", "name": "a", "content": "x"},
+    ]);
+    api.call_with("importItems", "policy=SKIP&dryRun=false", items)
+        .await;
+    api.call("getImportJob", "").await;
+    let source = format!(
+        "from=nacos&url=http://{}&users=false&dryRun=true",
+        remote.address()
+    );
+    api.call("startImportJob", &source).await;
+    until("the import has ended", async || {
+        api.call("getImportJob", "").await["state"] != "running"
+    })
+    .await;
+    api.call("cancelImportJob", "").await;
+}
+
+async fn sync(api: &mut CheckedApi, remote: &TestServer) {
+    let md5 = "9dd4e461268c8034f5c8564e155c67a6";
+    let entry = json!({
+        "kind": "config", "namespace": "", "group": "g", "name": "old", "md5s": [md5, md5], "registry": "0000000000000001",
+    });
+    api.call_with("updateSyncBase", "", json!([entry])).await;
+    api.call("getSyncBase", "").await;
+    api.call(
+        "mergeSyncBases",
+        "source=http://127.0.0.1:1&aliases=0000000000000001",
+    )
+    .await;
+    api.call("getSite", "").await;
+    api.call("getSync", "").await;
+
+    let _remaining = application(remote).await;
+    let task = format!(
+        "url=http://{}&namespaces=prod&takeOver=false&readOnly=false",
+        remote.address()
+    );
+    let instance = "namespaceId=prod&serviceName=old&ip=10.0.0.8&port=80";
+    assert_eq!(remote.post("/nacos/v1/ns/instance", instance).await.status, 200);
+    api.call("planSync", &task).await;
+    api.call("startSync", &task).await;
+    api.call("getSync", "").await;
+    api.call_until_data("listRemainingClients", "").await;
+    api.call("finishSync", "").await;
+    api.call("controlSync", "action=pause").await;
+    api.call("finishSync", "force=true").await;
+}
+
+/// An external account logs in whose name a local user already has.
+async fn external_accounts(api: &mut CheckedApi, server: &TestServer, provider: &MockProvider) {
+    provider.set_claims(json!({"sub": "1", "preferred_username": "ann"}));
+    let redirect = server.get("/v3/auth/oidc/login?here=1").await;
+    let cookie = redirect
+        .header("set-cookie")
+        .and_then(|cookie| cookie.split(';').next());
+    api.headers
+        .push_str(&format!("cookie: {}\r\n", cookie.expect("a cookie")));
+    let given = provider.log_in(redirect.header("location").expect("an address"));
+    let params: Vec<_> = given
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    api.call("completeSsoLogin", &params.join("&")).await;
+    let accounts = api.call("listUnlinkedAccounts", "").await;
+    let [source, id] = ["source", "id"].map(|name| accounts[0][name].as_str().expect("an account"));
+    api.call("linkUser", &format!("username=ann&source={source}&id={id}"))
+        .await;
+}
+
+async fn access(api: &mut CheckedApi) {
+    api.call("getSession", "active=true").await;
+    api.call("endSession", "").await;
+    api.call("listUsers", "pageNo=1&pageSize=10").await;
+    api.call(
+        "getEffectivePermissions",
+        "username=ann&type=config&groupName=g&name=a",
+    )
+    .await;
+    api.call("addAdministrator", "username=ann").await;
+    api.call("lockUser", "username=ann&locked=true").await;
+    api.call("createApiToken", "name=ci&role=of-ann&days=1").await;
+    api.call("listApiTokens", "").await;
+    api.call("revokeApiToken", "name=ci").await;
+    api.call("listLogins", "").await;
+    api.call("listObservedRequests", "").await;
+    api.call("setAuthRequirement", "required=true&force=true").await;
+    api.call("getAuthRequirement", "").await;
+    api.fail("login", "username=nacos&password=wrong", 403).await;
+}
+
+/// Uses a cluster without DNS and without logins, whose responses have other fields.
+async fn membership(api: &mut CheckedApi) {
+    let cluster = Cluster::of(2, small_log_tuning()).await;
+    (api.server, api.headers) = (cluster.http()[0], String::new());
+    api.call("getServiceDnsName", "serviceName=shop").await;
+    api.call("getSession", "").await;
+    api.call("getScheduledBackups", "").await;
+    api.call("listMembers", "").await;
+    api.call("transferLeadership", "node=2").await;
+    api.server = cluster.http()[1];
+    api.call("removeMember", "node=1").await;
+    cluster.stop().await;
+}
