@@ -1,0 +1,64 @@
+"""Generates a client from the document that a server serves, and runs a release review with it."""
+
+import argparse
+import importlib
+import pkgutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from server import HOST, PASSWORD, Server
+
+ROOT = Path(__file__).resolve().parents[3]
+PACKAGE = "rnacos_client"
+
+
+def generate(document: Path, target: Path) -> None:
+    command = ["openapi-python-client", "generate", "--meta", "none", "--fail-on-warning"]
+    done = subprocess.run([*command, "--path", document, "--output-path", target], capture_output=True, text=True)
+    output = done.stdout + done.stderr
+    if done.returncode != 0 or "warning" in output.lower():
+        sys.exit(f"the generator exited with code {done.returncode}:\n{output}")
+
+
+def import_operations() -> int:
+    """Imports the module of each operation, and returns their number."""
+    api = importlib.import_module(f"{PACKAGE}.api")
+    names = [found.name for found in pkgutil.walk_packages(api.__path__, f"{api.__name__}.") if not found.ispkg]
+    for name in names:
+        importlib.import_module(name)
+    return len(names)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", type=Path, default=ROOT / "target/debug/rnacos")
+    binary = parser.parse_args().server.resolve()
+    with tempfile.TemporaryDirectory() as name, Server(binary, Path(name), login=True) as server:
+        directory = Path(name)
+        server.wait_ready()
+        # This instance sends no heartbeats. Its service is listed as lost 30 seconds after it has expired.
+        timeouts = {"heart.beat.interval": 500, "heart.beat.timeout": 1000, "ip.delete.timeout": 1000}
+        metadata = ",".join(f"preserved.{key}={value}" for key, value in timeouts.items())
+        server.ask("POST", "/v1/ns/instance", serviceName="cart", ip="10.0.0.7", port=80, metadata=metadata)
+        document = server.ask("GET", "/openapi.json")
+        (directory / "openapi.json").write_text(document)
+        generate(directory / "openapi.json", directory / PACKAGE)
+        sys.path.insert(0, name)
+        generated, described = import_operations(), document.count('"operationId"')
+        assert generated == described, f"the client has {generated} of {described} operations"
+        print(f"ok: generated {generated} operations without a warning")
+
+        server.ask("POST", "/v3/auth/user", username="ann", password=PASSWORD)
+        server.ask("POST", "/v3/auth/role", username="ann", role="reviewer")
+        server.ask("POST", "/v3/auth/permission", role="reviewer", resource="public:*:*", action="rw")
+        # This module imports the generated package.
+        importlib.import_module("review").run(f"http://{HOST}:{server.port}/nacos", PASSWORD)
+        content = server.ask("GET", "/v1/cs/configs", group="shop", dataId="app.yaml")
+        assert content == "timeout: 5", content
+        print("ok: the approved content is published")
+
+
+if __name__ == "__main__":
+    main()
