@@ -30,7 +30,7 @@ const SOCKET_ERROR_DELAY: Duration = Duration::from_millis(10);
 /// Retry interval for a port that is in use.
 const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The port before it is opened.
+/// The DNS port, before its sockets are opened.
 #[derive(Debug)]
 pub(crate) struct DnsPort {
     address: SocketAddr,

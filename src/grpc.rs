@@ -9,14 +9,14 @@
 //!                                                                            ^ push, detection
 //! ```
 //!
-//! - [`engine::listener`]: accepts and limits connections. `connection_task` is the task of one connection, and `line`
-//!   is the part of its state that other tasks can access.
+//! - [`engine::listener`]: accepts and limits connections. `connection_task` is the task of one connection, and
+//!   `connection_handle` is the part of its state that other tasks can access.
 //! - `session`: a client's connection and its unary requests. Clients rely on the order of its checks.
 //! - `stream`: a client's bidirectional stream, for its registration, pushes and acknowledgements.
 //! - [`connection`]: registered clients, and the state that handlers keep for each.
 //! - [`push`], `message_queue`: pushes and their acknowledgements. A push to a client that does not read fails as
 //!   *busy* instead of blocking.
-//! - `frame`: messages that share a large list or config with those for other clients.
+//! - `frame`: encoded messages, which share the buffer of a large instance list or config between clients.
 //! - [`dispatch`]: the table of request types. `handlers` contains its rows.
 //! - `admission`: delays requests under pressure or when limits apply.
 //! - `redirect`: asks clients to switch to another node. `config_metrics` queries their cached configs.

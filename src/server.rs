@@ -217,8 +217,8 @@ impl Server {
         }
     }
 
-    /// Completes when members have seen a later boot of this data directory, which means that this process runs on a
-    /// stale copy. Returns that boot number, for [`Server::become_suspect`].
+    /// Completes when members have seen a later boot (process start) of this data directory, which means that this
+    /// process runs on a stale copy of it. Returns that boot number, for [`Server::become_suspect`].
     pub async fn is_old_copy(&self) -> Boot {
         let mut seen = self.old_copy.clone();
         match seen.wait_for(Option::is_some).await.map(|seen| *seen) {
@@ -259,7 +259,7 @@ impl Server {
         if status.failure.is_none() {
             return false;
         }
-        // A sole voter also verifies, so that its log names the corrupt file.
+        // A sole voter also verifies its tables, so that its log output names the corrupt file.
         let is_damaged = blocking(move || !verifier.verify_now().damage().is_empty()).await;
         is_damaged.unwrap_or(false)
             && status

@@ -5,7 +5,7 @@ use crate::input::Input;
 /// Number of bytes that a disk writes as a unit.
 pub const SECTOR_BYTES: usize = 512;
 
-/// A single error in a file.
+/// A single corruption of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damage {
     /// A bit is flipped.
@@ -26,7 +26,7 @@ pub enum Damage {
 }
 
 impl Damage {
-    /// Chooses an error for a file of `length` bytes from the input; `None` if the file is empty.
+    /// Chooses a corruption for a file of `length` bytes from the input; `None` if the file is empty.
     pub fn choose(input: &mut Input<'_>, length: usize) -> Option<Damage> {
         if length == 0 {
             return None;
@@ -44,7 +44,7 @@ impl Damage {
         })
     }
 
-    /// Applies the error. It has no effect if its position is past an earlier truncation.
+    /// Corrupts `bytes`. Has no effect if the position is past an earlier truncation.
     pub fn apply(self, bytes: &mut Vec<u8>) {
         match self {
             Damage::Flip { bit } => {

@@ -61,7 +61,7 @@ impl<'a> Input<'a> {
         self.u8() & 1 == 1
     }
 
-    /// Returns true for one of `n` values of a byte, and false after the end of the input.
+    /// Returns true with a probability of about 1 in `n`. Always false after the end of the input.
     pub fn one_in(&mut self, n: u8) -> bool {
         self.u8() % n == n - 1
     }

@@ -18,9 +18,9 @@ use crate::input::Input;
 pub struct ReceiverState {
     /// Current term.
     pub term: u64,
-    /// Boot number of the node.
+    /// Boot number (restart counter) of the node.
     pub boot: u64,
-    /// Base of the log.
+    /// The last entry before the log, that is, the compaction point.
     pub base: LogBase,
     /// Entries of the log.
     pub log: Vec<Entry>,

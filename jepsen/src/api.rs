@@ -67,7 +67,7 @@ pub struct RaftStatus {
     pub leads: bool,
     /// Current term.
     pub term: u64,
-    /// Index of its last log entry.
+    /// Index of the node's last log entry.
     pub last_log_index: u64,
     /// Last applied index.
     pub last_applied: u64,

@@ -42,7 +42,8 @@ pub mod timeline;
 /// Number of clients that use the registers.
 const CLIENTS: usize = 12;
 
-/// Number of clients that write to the ledger, and writes per second of each.
+/// Number of clients that write unique keys to the ledger (the record of acknowledged writes), and writes per second of
+/// each.
 const LEDGER: (usize, f64) = (3, 20.0);
 
 /// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
@@ -68,7 +69,7 @@ pub struct Plan {
     pub write_timeout: Option<Duration>,
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
-    /// Timeouts.
+    /// Timeouts for start, recovery, notification and shutdown.
     pub limits: ChaosTimeouts,
 }
 
@@ -76,15 +77,15 @@ pub struct Plan {
 /// measure those on otherwise idle machines.
 #[derive(Debug, Clone, Copy)]
 pub struct ChaosTimeouts {
-    /// From the start of a node until it accepts writes.
+    /// Maximum time from the start of a node until it accepts writes.
     pub start: Duration,
-    /// From the end of the last fault until the nodes agree on a leader and a state. The same time applies again
-    /// until each register is written and read.
+    /// Maximum time from the end of the last fault until the nodes agree on a leader and a state. The same time applies
+    /// again until each register is written and read.
     pub heal: Duration,
-    /// From the last write until all listeners have received it. This must be shorter than a poll; otherwise a listener
-    /// that missed the notification would find the change with its next poll.
+    /// Maximum time from the last write until all listeners have received it. This must be shorter than a poll;
+    /// otherwise a listener that missed the notification would find the change with its next poll.
     pub listeners: Duration,
-    /// From SIGTERM until the process exits.
+    /// Maximum time from SIGTERM until the process exits.
     pub terminates: Duration,
     /// Maximum extension of a run with too little activity.
     pub prolonged: Duration,

@@ -1,7 +1,7 @@
 //! Tests startup with a data directory that is corrupt, or that the server cannot access because of OS errors.
 //!
 //! Real nodes write a [sample]. Each [case] restores the sample, injects one fault, and starts the node ([trial]).
-//! [judge] defines the permitted behaviour of the node.
+//! [checker] defines the permitted behaviour of the node.
 
 pub mod case;
 pub mod checker;

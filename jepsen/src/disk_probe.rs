@@ -99,7 +99,7 @@ fn probe(file: &File, shared: &Shared) {
         samples.finished.push((begun, begun.elapsed()));
         drop(samples);
         if done.is_err() {
-            // The servers report disk errors.
+            // Stop probing; the servers themselves report disk errors.
             return;
         }
         std::thread::sleep(PROBE_INTERVAL);

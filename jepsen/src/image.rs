@@ -73,8 +73,8 @@ impl Image {
         Ok(())
     }
 
-    /// Returns the tables and journals of this image whose bytes are neither at the same path in `later`, nor under its
-    /// `aside/`.
+    /// Returns the tables and journals of this image whose bytes are neither at the same path in `later`, nor in its
+    /// quarantine directory.
     #[must_use]
     pub fn lost_in(&self, later: &Image) -> Vec<PathBuf> {
         let aside = || {
@@ -119,13 +119,13 @@ pub fn is_journal(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.extension().is_some_and(|extension| extension == "jnl")
 }
 
-/// Returns true if `name` is the name in `aside/` of a journal tail left by an interrupted write.
+/// Returns true if `name` is the quarantine name of a journal tail left by an interrupted write.
 #[must_use]
 pub fn is_journal_tail(name: &str) -> bool {
     name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
 }
 
-/// Returns the names of the direct children of `aside/` in this data directory.
+/// Returns the names of the direct children of the quarantine directory (`aside/`) in this data directory.
 pub fn quarantined_names(folder: &Path) -> io::Result<Vec<String>> {
     let listing = ignore_not_found(fs::read_dir(folder.join(QUARANTINE_DIR)))?
         .into_iter()

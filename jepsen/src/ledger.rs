@@ -33,15 +33,15 @@ const CHECKERS: usize = 16;
 /// Outcome of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteOutcome {
-    /// Acknowledged.
+    /// The write was acknowledged.
     Done,
-    /// Definitely not applied.
+    /// The write was definitely not applied.
     Refused,
-    /// May have been applied.
+    /// The write may have been applied.
     Unknown,
 }
 
-/// A write.
+/// One recorded write.
 #[derive(Debug, Clone)]
 struct LedgerEntry {
     number: u64,

@@ -65,7 +65,7 @@ pub struct Plan {
     pub faults: Vec<Group>,
     /// How partitions are simulated.
     pub network: Kind,
-    /// Maximum time until a started server responds.
+    /// Timeouts, including the maximum time until a started server responds.
     pub limits: ChaosTimeouts,
     /// Multiplier for the time within which nodes must return the same lists.
     pub patience: u32,
@@ -345,8 +345,8 @@ async fn first_mismatch(
     None
 }
 
-/// Checks the stamps of the final lists: a client that saw different content earlier, on any node, must not mistake the
-/// final list for an older one.
+/// Checks the version stamps of the final lists: a client that saw different content earlier, on any node, must not
+/// mistake the final list for an older one.
 fn check_final_stamps(world: &SharedState, report: &mut Report) {
     let wrong = world.log.read(|record| {
         let mut last: BTreeMap<(usize, u32), (i64, &[ListedInstance])> = BTreeMap::new();

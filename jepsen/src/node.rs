@@ -27,7 +27,7 @@ pub struct Spec {
     pub server: PathBuf,
     /// Wrapper command for the binary (`nsenter …`, `strace …`); may be empty.
     pub wrapper: Vec<OsString>,
-    /// RNACOS_RAFT_NODE_ID.
+    /// Node ID (`RNACOS_RAFT_NODE_ID`).
     pub id: u64,
     /// Address on which the node listens.
     pub host: IpAddr,
@@ -41,7 +41,7 @@ pub struct Spec {
     pub join: Option<String>,
     /// Working directory, which also contains the log output.
     pub directory: PathBuf,
-    /// RNACOS_CONFIG_DB_DIR.
+    /// Data directory (`RNACOS_CONFIG_DB_DIR`).
     pub data: PathBuf,
     /// Additional environment variables. They override the ones above.
     pub extra: Vec<(String, String)>,

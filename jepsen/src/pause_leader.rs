@@ -25,7 +25,7 @@ const WRITERS: usize = 16;
 /// Number of linearizable reads queued on the paused leader.
 const QUEUED_READS: usize = 8;
 
-/// Key of the register that these reads request.
+/// Key of the register that the queued reads request.
 const REGISTER: &str = "pause.register";
 
 /// Timeout of a queued request: longer than the longest pause.

@@ -17,7 +17,7 @@ use crate::node::{Node, POLL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};
 
-/// Number of acknowledged writes that are missing in the copy.
+/// Number of acknowledged writes that are missing in the older copy of the data directory.
 const WRITES_AFTER_COPY: usize = 20;
 
 /// Maximum time from SIGTERM until a node exits.

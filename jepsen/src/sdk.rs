@@ -21,7 +21,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 /// A notification of a listener or a subscriber.
 #[derive(Clone, Debug)]
 pub struct Event {
-    /// When it arrived.
+    /// When the notification arrived.
     pub at: Instant,
     /// Name of the listener.
     pub listener: String,

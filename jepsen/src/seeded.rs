@@ -33,9 +33,9 @@ pub struct Bug {
 /// Scenario that finds a bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DetectingScenario {
-    /// Configs: [`chaos`].
+    /// The config scenario, [`chaos`].
     Chaos,
-    /// Instances: [`naming`].
+    /// The service registry scenario, [`naming`].
     Naming,
 }
 

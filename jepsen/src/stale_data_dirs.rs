@@ -153,7 +153,8 @@ async fn restore_old_copy(
     cluster.kill(&[0, 1, 2])?;
     std::fs::remove_dir_all(&cluster.nodes[2].spec.data)?;
     copy_data_dir(&backup, &cluster.nodes[2].spec.data)?;
-    // The old copy and one other node are a majority, but must not accept writes without the third node.
+    // The node with the old data directory and one other node are a majority, but must not accept writes without the
+    // third node.
     cluster.nodes[2].start()?;
     cluster.nodes[1].start()?;
     let told = wait_for_log(&mut cluster.nodes[2], "is an outdated copy").await;

@@ -132,7 +132,7 @@ pub fn parse(text: &str) -> Vec<Call> {
     calls
 }
 
-/// `name(arguments) = value <duration>`.
+/// Parses a line of the form `name(arguments) = value <duration>`.
 fn call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
     let (name, rest) = text.split_once('(')?;
     let (arguments, result) = rest.rsplit_once(") = ").or_else(|| rest.rsplit_once(')'))?;

@@ -67,7 +67,8 @@ fn now() -> f64 {
         .as_secs_f64()
 }
 
-/// Counts the log syncs that completed within a period, excluding syncs of the sync mark and the state.
+/// Counts the log syncs that completed within a period, excluding syncs of the state and of the file that records the
+/// fsync position.
 fn log_syncs(calls: &[Call], from: f64, to: f64) -> usize {
     let within = |call: &&Call| call.entered >= from && call.returned <= to;
     calls.iter().filter(is_log_sync).filter(within).count()

@@ -35,7 +35,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 const NODES: usize = 3;
 /// Data ID of the config that the listeners watch. Its content is the number of its last change.
 const WATCHED: &str = "upgrade.watched";
-/// Interval between two changes of this config.
+/// Interval between two changes of the watched config.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(300);
 /// Maximum time for which the server holds a poll. It is shorter than in SDKs, so that polls also begin and end
 /// during a replacement.

@@ -118,7 +118,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns only if a check fails.
+/// Sends health checks periodically. Returns only if a check fails.
 async fn check_health(mut client: Client, mut due: Instant, checks: Arc<AtomicU64>) -> anyhow::Error {
     loop {
         sleep_until(due).await;

@@ -68,7 +68,7 @@ pub struct CapacityPlan {
 /// Results of a run.
 #[derive(Debug, Clone, Serialize)]
 pub struct CapacityFigures {
-    /// The case.
+    /// The case that was run.
     pub case: Case,
     /// Each result with its label.
     pub figures: Vec<(&'static str, f64)>,

@@ -52,7 +52,7 @@ pub struct NodeCost {
     pub cpu_us: f64,
     /// CPU time by thread name.
     pub threads_us: BTreeMap<String, f64>,
-    /// Messages to other nodes, by lane.
+    /// Messages to other nodes, by message class.
     pub messages: BTreeMap<String, f64>,
     /// Syncs of the log.
     pub syncs: f64,
@@ -290,7 +290,7 @@ fn cost(after: &Totals, before: &Totals, writes: f64) -> NodeCost {
     }
 }
 
-/// Number of messages of one lane to all peers.
+/// Number of messages of one message class (the `lane` metric label) to all peers.
 fn lane_sum(metrics: &str, lane: &str) -> f64 {
     let wanted = format!("lane=\"{lane}\"");
     let lines = metrics

@@ -82,7 +82,7 @@ pub struct Report {
 pub struct Row {
     /// Name of the peer.
     pub name: String,
-    /// Workload.
+    /// Name of the workload.
     pub work: &'static str,
     /// Number of connections.
     pub connections: usize,

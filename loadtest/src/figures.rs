@@ -28,11 +28,11 @@ pub fn record(histogram: &mut Histogram<u64>, latency: Duration) {
 pub struct Latency {
     /// 50 % of the operations took at most this time.
     pub p50: u64,
-    /// 90 %.
+    /// 90th percentile latency.
     pub p90: u64,
-    /// 99 %.
+    /// 99th percentile latency.
     pub p99: u64,
-    /// 99.9 %.
+    /// 99.9th percentile latency.
     pub p999: u64,
     /// The longest latency.
     pub max: u64,
@@ -92,7 +92,7 @@ impl Errors {
 pub struct Figures {
     /// Name of the server, or its address if it has none.
     pub name: String,
-    /// Workload, as named by [`Work::name`](crate::work::Work::name).
+    /// Name of the workload, as returned by `Workload::name`.
     pub work: &'static str,
     /// Number of connections. Each has one request in flight.
     pub connections: usize,

@@ -144,7 +144,8 @@ impl SyncFigures {
 /// Starts and fills both servers, starts the sync from the remote server, and measures it.
 pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
     let copies = (plan.services / 2 * plan.instances) as usize;
-    // The local server delays removals by 30 s if they affect more than a tenth of all copies within a minute.
+    // The local server delays removals by 30 s if they affect more than a tenth of all synced instances within a
+    // minute.
     anyhow::ensure!(
         copies >= plan.changes * 10,
         "with {} changes, each side needs {} instances, got {copies}",

@@ -384,7 +384,7 @@ fn uri(address: SocketAddr, path: &str) -> Uri {
         .unwrap_or_else(|_| unreachable!("an address and a constant path form a valid URI"))
 }
 
-/// The status is in the headers if the response has no body, otherwise in the trailers.
+/// Checks the gRPC status, which is in the headers if the response has no body, and otherwise in the trailers.
 fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
     match headers.get("grpc-status") {
         Some(status) if status != "0" => {

@@ -111,7 +111,8 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
         .parse()?)
 }
 
-/// valgrind runs one thread at a time. With its fair scheduler, no thread has to wait for long.
+/// Wraps a server in valgrind. valgrind runs one thread at a time; with its fair scheduler, no thread has to wait for
+/// long.
 ///
 /// strace makes `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise get the address of the
 /// vDSO from it and crash, because valgrind has unmapped the vDSO. strace intercepts no other call.

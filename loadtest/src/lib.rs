@@ -64,7 +64,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 #[cfg(test)]
 use watchdog as _;
 
-/// A poisoned lock is ignored: a panic ends the run in any case.
+/// Locks a mutex. A poisoned lock is ignored: a panic ends the run in any case.
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

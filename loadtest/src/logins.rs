@@ -42,7 +42,7 @@ const FLOOD_DURATION: Duration = Duration::from_secs(10);
 /// A running server.
 #[derive(Debug, Clone)]
 pub struct ServerUnderTest {
-    /// `host:port` of its HTTP port.
+    /// `host:port` of the server's HTTP port.
     pub address: SocketAddr,
     /// Process ID.
     pub pid: u32,

@@ -72,7 +72,7 @@ pub struct Host<'a> {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InstanceList<'a> {
-    /// Instances.
+    /// The instances in the list.
     #[serde(borrow)]
     pub hosts: Vec<Host<'a>>,
     /// Version stamp of the service.
@@ -188,7 +188,7 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
     let query = encode(&[
         ("serviceName", service),
         ("groupName", GROUP),
-        // This is given explicitly, since the default in r-nacos is true.
+        // `healthyOnly` is set explicitly, since the default in r-nacos is true.
         ("healthyOnly", "false"),
     ]);
     write_request(out, "GET", authority, &format!("{INSTANCE}/list?{query}"));

@@ -32,9 +32,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Peer {
     /// Name in the report.
     pub name: String,
-    /// Its processes, which are started one after the other.
+    /// The server's processes, which are started one after the other.
     pub nodes: Vec<Node>,
-    /// How thoroughly its responses are checked. `length` is for the minimal server.
+    /// How thoroughly the server's responses are checked. `length` is for the minimal baseline server.
     #[serde(default = "default_check")]
     pub check: Check,
     /// Name of the metric with the number of syncs, if it has one.

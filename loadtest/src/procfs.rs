@@ -99,7 +99,8 @@ fn unreadable(file: &str) -> io::Error {
     )
 }
 
-/// Fields 14 and 15 of the line. They are counted after the command name, which may contain spaces and parentheses.
+/// Parses the CPU time from fields 14 and 15 of `/proc/<pid>/stat`. They are counted after the command name, which may
+/// contain spaces and parentheses.
 fn cpu(stat: &str) -> Option<Duration> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_ascii_whitespace().skip(11);

@@ -20,7 +20,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// A port that forwards to another one with a delay. It closes when this is dropped.
 #[derive(Debug)]
 pub struct Relay {
-    /// Port on which it listens.
+    /// Port on which the relay listens.
     pub port: u16,
     task: AbortHandle,
 }

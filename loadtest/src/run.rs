@@ -98,7 +98,7 @@ pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
     if plan.work.is_grpc() {
         grpc::wait_until_open(&addresses).await?;
     }
-    // This is kept until the end, since the requested instances exist only as long as its connections.
+    // The prefilled instances exist only as long as their connections, so those are kept until the end.
     let _prepared = match plan.work.is_naming() {
         true => naming::prepare(&plan, &addresses).await?,
         false => naming::Prepared::default(),

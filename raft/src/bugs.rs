@@ -41,13 +41,13 @@ pub enum Bug {
     R16,
     /// Replies from another incarnation of a node are attributed to the member.
     R30,
-    /// A node's suspect state is cleared at its first acknowledgement.
+    /// A node's suspect state (possible data loss) is cleared at its first acknowledgement.
     R43,
-    /// A peer that has become suspect keeps its previous match index.
+    /// A peer that may have lost data (a suspect peer) keeps its previous match index.
     R44,
     /// A node applies entries that are committed but not yet durable on it.
     R46,
-    /// A persisted suspect state is ignored at startup.
+    /// A persisted suspect state (possible data loss) is ignored at startup.
     R51,
     /// A leader still relies on what a peer acknowledged before its restart.
     R53,

@@ -36,7 +36,7 @@ pub struct Config {
     pub chunk_inflight_max: usize,
     /// Maximum number of reads waiting for a read index. Additional ones are rejected. Default 65,536.
     pub readers_max: usize,
-    /// The guard to disable, to prove that tests detect it.
+    /// The safety check to disable, to prove that tests detect the resulting bug.
     #[cfg(feature = "seeded-bugs")]
     pub bug: Option<crate::Bug>,
 }

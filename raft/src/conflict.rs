@@ -74,7 +74,8 @@ impl Core {
     fn find_term_conflict(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
         let base = self.log.base().id;
         if theirs.index < base.index {
-            // Terms never decrease along a log, so the leader's log cannot contain the base either.
+            // Terms never decrease along a log, so the leader's log cannot contain this node's last compacted entry
+            // either.
             return (theirs.term > base.term).then_some((base.index, base.term, theirs.term));
         }
         let own = self.log.term(theirs.index)?;

@@ -61,9 +61,9 @@ pub(crate) struct Core {
     pub(crate) apply_paused_until: u64,
 
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
-    /// number at which this was detected.
+    /// number (restart counter) at which this was detected.
     pub(crate) suspicion: Option<Boot>,
-    /// The write that clears the suspect state.
+    /// The write that clears the suspect state (possible data loss).
     pub(crate) clearing: Option<Token>,
     /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
@@ -81,8 +81,8 @@ pub(crate) struct Core {
     /// A compaction that waits for the checksum of its last entry, which is being read from disk.
     pub(crate) cutting: Option<(LoadId, EntryId)>,
 
-    /// The latest known boot number of each member; replies from earlier boots are ignored. Boot numbers restart with
-    /// each incarnation.
+    /// The latest known boot number (restart counter) of each member; replies sent before a member's latest restart are
+    /// ignored. The counter is reset with each incarnation.
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
     /// Target index of a compaction that the driver allowed but that is deferred, because members still need some of
     /// the entries.
@@ -134,7 +134,7 @@ impl Core {
         self.identity.id
     }
 
-    /// Returns whether the bug is enabled.
+    /// Returns whether a test has injected this bug.
     #[cfg(feature = "seeded-bugs")]
     pub(crate) fn has_bug(&self, bug: Bug) -> bool {
         self.config.bug == Some(bug)
@@ -180,14 +180,14 @@ impl Core {
         self.is_voter() && self.configuration().has_quorum(|id| id == me)
     }
 
-    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node may be missing
-    /// entries that it helped to commit; a node that is installing a snapshot has no state to serve; and a node without
-    /// disk space could not even append its no-op.
+    /// Returns whether this node may become a candidate. It may not in three cases: a suspect node (one with possible
+    /// data loss) may be missing entries that it helped to commit; a node that is installing a snapshot has no state to
+    /// serve; and a node without disk space could not even append its no-op.
     pub(crate) fn may_campaign(&self) -> bool {
         (self.is_voter() || self.was_voter())
             && self.suspicion.is_none()
             && !self.is_installing()
-            // The only voter must lead even then, because reads need a leader.
+            // A sole voter must lead even without disk space, because reads need a leader.
             && (self.space != Space::Critical || self.configuration().has_quorum(|id| id == self.id()))
             && self.term.0 < TERM_AND_INDEX_MAX
     }
@@ -510,7 +510,7 @@ impl Core {
         }
     }
 
-    /// Handles the last entry to be removed by a compaction.
+    /// Continues a compaction after the last entry to be removed has been read from disk.
     pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &Loaded) {
         let Some((_, cut)) = self.cutting.take_if(|cutting| cutting.0 == id) else {
             return;

@@ -51,14 +51,15 @@ pub struct Persist {
     pub truncate_from: Option<Index>,
     /// Entries to append. They follow directly after the remaining ones.
     pub entries: Vec<Entry>,
-    /// Term, vote and commit index. A changed term or vote must be in the log and in the mark file before `then_send`
-    /// is sent.
+    /// Term, vote and commit index. A changed term or vote must be durable, both in the log and in the storage's
+    /// separate record of it, before `then_send` is sent.
     pub hard_state: Option<HardState>,
-    /// Delete all entries up to this base. They are durable in the state machine.
+    /// Delete all entries up to and including this one. They are durable in the state machine.
     pub compact_to: Option<LogBase>,
-    /// This node has detected that it is missing entries it had acknowledged, and is suspect from this boot on.
+    /// This node has detected that it is missing entries it had acknowledged, and must record that it is suspect from
+    /// this process start on.
     pub raise_suspicion: bool,
-    /// Clear the suspect state.
+    /// Clear the suspect state (possible data loss).
     pub clear_suspicion: bool,
     /// Votes, vote requests and acknowledgements. They are valid only once all of the above is durable, so they must
     /// not be sent earlier (etcd-io/raft calls these attached responses).
@@ -84,11 +85,11 @@ pub struct ChunkWrite {
 pub struct Load {
     /// Request ID, echoed in the response.
     pub id: LoadId,
-    /// What to read.
+    /// The data to read.
     pub what: LoadTarget,
 }
 
-/// What to read.
+/// The data that a disk read must return.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoadTarget {
     /// Entries of the log: at least one, from the start of the range until its end or until `bytes_max` is reached.

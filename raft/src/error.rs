@@ -41,7 +41,8 @@ pub enum Refusal {
     /// No voter would be left.
     #[error("the last voter cannot be removed")]
     LastVoter,
-    /// The target of a transfer cannot lead: it is a learner, suspect, low on disk space, or lags too far behind.
+    /// The target of a transfer cannot lead: it is a learner, may have lost data, is low on disk space, or lags too far
+    /// behind.
     #[error("node {0} cannot become the leader now")]
     CannotLead(NodeId),
 }

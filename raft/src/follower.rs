@@ -46,10 +46,10 @@ impl Follower {
 impl Core {
     // --- votes --------------------------------------------------------------------------------
 
-    /// Returns whether this node would grant the vote. A suspect node never does, because its log may be missing
-    /// entries that it helped to commit. Neither does a node that knows no membership yet; otherwise two nodes that
-    /// have lost their data could elect each other. A learner may vote, because the candidate's log may already contain
-    /// the entry that promotes it (R6).
+    /// Returns whether this node would grant the vote. A suspect node (one with possible data loss) never does, because
+    /// its log may be missing entries that it helped to commit. Neither does a node that knows no membership yet;
+    /// otherwise two nodes that have lost their data could elect each other. A learner may vote, because the
+    /// candidate's log may already contain the entry that promotes it (R6).
     fn may_grant_vote(&self, request: &VoteRequest) -> bool {
         let is_barred = self.has_bug(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
@@ -110,7 +110,7 @@ impl Core {
             self.reply(from, Body::AppendReply(AppendReply::Rejected { asked, hint }));
             return;
         }
-        // Entries up to the base are committed, so the leader's log contains the same ones.
+        // Compacted entries are committed, so the leader's log contains the same ones.
         let skipped = self.count_existing_entries(&append.entries, base);
         let fresh = &append.entries[skipped..];
         if let Some(first) = fresh.first() {
@@ -119,7 +119,7 @@ impl Core {
                 return;
             }
             if !self.continues_checksum_chain(first) {
-                // A correct leader does not send this.
+                // A correct leader never sends such an append.
                 return;
             }
         }
@@ -209,9 +209,9 @@ impl Core {
             self.raise_suspicion();
         }
         self.everywhere = heartbeat.everywhere;
-        // The leader has capped the commit index at what it knows to be in this log. A suspect node may be missing
-        // these entries, or have different ones from an older copy of its data directory. It gets the commit index from
-        // appends instead, which identify the preceding entry.
+        // The leader has capped the commit index at what it knows to be in this log. A suspect node (one with possible
+        // data loss) may be missing these entries, or have different ones from an older copy of its data directory. It
+        // gets the commit index from appends instead, which identify the preceding entry.
         if self.suspicion.is_none() {
             self.commit_to(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }

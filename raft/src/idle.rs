@@ -12,7 +12,7 @@ impl Raft {
     /// up for every tick.
     pub fn deferrable_ticks(&self) -> u32 {
         let core = &self.core;
-        // Each of these is retried after some ticks.
+        // Each kind of pending work below is retried after some ticks.
         let has_work = self.has_effects()
             || core.put_off.is_some()
             || core.making.is_some()

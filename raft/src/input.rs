@@ -32,7 +32,7 @@ pub enum Input {
         /// The next leader; `None` for the most suitable member.
         to: Option<NodeId>,
     },
-    /// All [`crate::Persist`] up to and including this token are durable.
+    /// All [`crate::Persist`] writes up to and including this token are durable.
     Persisted(Token),
     /// All entries up to this index are applied to the state machine.
     Applied(Index),

@@ -297,8 +297,8 @@ impl Leader {
 
     // --- acknowledgements ---------------------------------------------------------------------
 
-    /// Updates a member's progress from the sender data of any message. Only replies prove that the member has received
-    /// this leader's messages.
+    /// Updates a member's progress from the sender information that every message carries. Only replies prove that the
+    /// member has received this leader's messages.
     pub(crate) fn observe(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
         let target = self.is_noop_committed(core).then_some(core.log.last().index);
         let Some(peer) = self.peers.get_mut(&sender.id) else {
@@ -371,8 +371,8 @@ impl Leader {
         self.maybe_commit(core);
     }
 
-    /// Notifies a suspect peer that it is no longer suspect, once its log again contains everything it could have
-    /// acknowledged. Repeated until the peer's messages confirm it.
+    /// Notifies a suspect peer (one with possible data loss) that it counts towards quorums again, once its log
+    /// contains everything it could have acknowledged. Repeated until the peer's messages confirm it.
     fn maybe_clear_suspicion(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
@@ -546,7 +546,7 @@ impl Leader {
     }
 }
 
-/// Responds to reads: local ones directly, forwarded ones with one message per node and boot.
+/// Responds to reads: local ones directly, forwarded ones with one message per node and boot number (restart counter).
 fn respond_to_reads(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {

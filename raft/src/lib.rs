@@ -5,7 +5,7 @@
 //! iteration order. The only randomness is a seeded generator for election timeouts, so the same inputs and seed always
 //! produce the same effects.
 //!
-//! This page is the contract: it should be enough to write another driver.
+//! This page is the contract between the core and its driver: it should be enough to write another driver.
 //!
 //! # A turn
 //!
@@ -19,8 +19,8 @@
 //!
 //! The inputs stepped before the effects are taken form a *step batch*: its proposals share one append and one sync,
 //! and its reads share one heartbeat round. Ticks and peer messages should not queue behind proposals. An idle driver
-//! may defer [`Raft::spare_ticks`] ticks. [`Raft::has_effects`] is true after every step until the effects are taken;
-//! the effects may be empty.
+//! may defer `Raft::deferrable_ticks` ticks. [`Raft::has_effects`] is true after every step until the effects are
+//! taken; the effects may be empty.
 //!
 //! # What the owner does with effects
 //!

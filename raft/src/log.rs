@@ -1,4 +1,4 @@
-//! The core's view of the log: its base, its terms, and its newest entries.
+//! The core's view of the log: its base (the last compacted entry), its terms, and its newest entries.
 //!
 //! ```text
 //!   base          first cached        durable           last
@@ -354,8 +354,8 @@ impl Log {
     }
 }
 
-/// Number of marks per `retained_bytes`. Positions between two marks are interpolated, so a compaction is accurate to
-/// about 1% of that size.
+/// Number of size samples per `retained_bytes`. Positions between two samples are interpolated, so a compaction is
+/// accurate to about 1% of that size.
 const MARKS_PER_WINDOW: u64 = 128;
 
 /// Approximate size of the log up to each index.
@@ -365,7 +365,7 @@ struct SizeMarks {
     marks: VecDeque<(Index, u64)>,
     /// Size up to the last entry.
     total: u64,
-    /// Size between two marks.
+    /// Number of bytes between two samples.
     step: u64,
 }
 
@@ -402,7 +402,7 @@ impl SizeMarks {
         while self.marks.len() > 1 && self.marks.back().is_some_and(|mark| mark.0 >= from) {
             self.marks.pop_back();
         }
-        // The size between the last mark and the truncation point is lost, which is less than one step.
+        // The size between the last sample and the truncation point is lost, which is less than one step.
         self.total = self.marks.back().map_or(0, |mark| mark.1);
     }
 

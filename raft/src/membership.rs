@@ -334,7 +334,8 @@ pub(crate) struct Memberships {
 }
 
 impl Memberships {
-    /// The memberships found on disk. There is none at the base if the log was never compacted.
+    /// Creates the history from the memberships found on disk. There is none at the log base if the log was never
+    /// compacted.
     pub(crate) fn new(recovered: Vec<(Index, Configuration)>, base: Index) -> Memberships {
         let mut history = recovered;
         if history.first().is_none_or(|(index, _)| *index > base) {

@@ -19,18 +19,19 @@ pub struct Message {
     pub body: Body,
 }
 
-/// The sender of a message. It is part of every message, so that a reply of an earlier incarnation or boot of the same
-/// node can be recognised.
+/// The sender of a message. It is part of every message, so that a reply from an earlier incarnation of a node, or from
+/// before its restart, can be recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sender {
     /// Node ID.
     pub id: NodeId,
     /// The sender's incarnation. A node that rejoins after losing its data has a new one.
     pub incarnation: Incarnation,
-    /// The sender's boot number. Replies from earlier boots are ignored.
+    /// The sender's boot number (restart counter). Replies sent before its latest restart are ignored.
     pub boot: Boot,
     /// Set while the sender is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
-    /// number at which this began. Its acknowledgements, votes and heartbeat replies do not count.
+    /// number (restart counter) at which this began. The sender's acknowledgements, votes and heartbeat replies do not
+    /// count.
     pub suspicion: Option<Boot>,
     /// Free space on the sender's disk.
     pub space: Space,
@@ -69,7 +70,8 @@ pub enum Body {
     ReadIndexReply(ReadIndexReply),
     /// Instructs the target of a leadership transfer to start an election immediately (thesis §3.10).
     TimeoutNow,
-    /// Clears the receiver's suspect state, because its log again contains everything it could have acknowledged.
+    /// Clears the receiver's suspect state (possible data loss), because its log again contains everything it could
+    /// have acknowledged.
     Cleared(Cleared),
 }
 
@@ -140,8 +142,8 @@ pub struct Heartbeat {
     pub everywhere: Index,
 }
 
-/// An entry that a member has acknowledged to the leader of this term, in the current or an earlier boot. Nothing may
-/// remove it during that term, so a member that is missing it has lost data.
+/// An entry that a member has acknowledged to the leader of this term, possibly before a restart. Nothing may remove it
+/// during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcknowledgedEntry {
     /// The incarnation that has acknowledged it.
@@ -230,15 +232,17 @@ pub struct ReadIndexReply {
     pub ids: Vec<ReadId>,
     /// The index that must be applied before the reads are served, or the reason for the rejection.
     pub result: Result<Index, Refusal>,
-    /// Boot number of the requesting node. A restarted node ignores replies meant for an earlier boot.
+    /// Boot number (restart counter) of the requesting node. A restarted node ignores replies to requests from before
+    /// the restart.
     pub asker: Boot,
 }
 
-/// Clears a node's suspect state. Only valid for the two boot numbers given here.
+/// Clears a node's suspect state (possible data loss). Only valid for the two boot numbers (restart counters) given
+/// here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cleared {
-    /// The boot at which the node became suspect.
+    /// The boot number (restart counter) at which the node detected possible data loss.
     pub suspicion: Boot,
-    /// The boot that has caught up.
+    /// The boot number (restart counter) at which the node caught up.
     pub boot: Boot,
 }

@@ -366,7 +366,7 @@ impl Raft {
                     && !is_from_candidate(&message.body)
                     && !self.core.has_bug(Bug::R30)
             }
-            // A reply from an earlier boot describes the disk before the restart, and that disk may have lost data
+            // A reply sent before the node's restart describes its disk at that time, and that disk may have lost data
             // since.
             Some(_) => {
                 is_reply
@@ -379,7 +379,7 @@ impl Raft {
         }
     }
 
-    /// Records the sender data that every message carries.
+    /// Records the sender information that every message carries.
     fn record_sender(&mut self, message: &Message) {
         let sender = &message.sender;
         let known = self.core.configuration().incarnation_of(sender.id);

@@ -8,11 +8,11 @@ use crate::types::{Boot, Index, LoadId, Space};
 /// Replication state of a peer.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect,
-    /// and does not count while the peer is suspect ([`Progress::counted`]).
+    /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect
+    /// (may have lost data), and does not count while the peer is suspect ([`Progress::counted`]).
     pub(crate) matched: Index,
-    /// Index up to which an earlier boot of the peer has acknowledged this leader's log. It counts again after the
-    /// current boot has confirmed it.
+    /// Index up to which the peer acknowledged this leader's log before its last restart. It counts again after the
+    /// restarted peer has confirmed it.
     pub(crate) promised: Index,
     /// Index of the next entry to send: a guess while probing, ahead of the acknowledgements while replicating. matched
     /// < next <= last + 1.
@@ -35,7 +35,7 @@ pub(crate) struct Progress {
     /// Tick of the latest append.
     pub(crate) sent_at: u64,
 
-    /// Newest boot seen; 0 before the first message.
+    /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
     pub(crate) boot: Boot,
     /// Set while the peer reports that it may have lost acknowledged entries.
     pub(crate) suspect: Option<Suspect>,
@@ -65,11 +65,11 @@ pub(crate) enum Mode {
 /// A peer that does not count towards a quorum until its log again contains everything it could have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Suspect {
-    /// The boot at which the peer became suspect. Identifies this suspect period.
+    /// The boot number (restart counter) at which the peer detected possible data loss. Identifies this suspect period.
     pub(crate) since: Boot,
-    /// The peer stops being suspect when its log is durable up to this index. It is the leader's last index at the time
-    /// when the leader committed its no-op or learned that the peer is suspect, whichever was later. `None` before that
-    /// commit.
+    /// The peer counts towards quorums again when its log is durable up to this index. It is the leader's last index at
+    /// the time when the leader committed its no-op or learned of the peer's possible data loss, whichever was later.
+    /// `None` before that commit.
     pub(crate) target: Option<Index>,
 }
 
@@ -77,9 +77,9 @@ pub(crate) struct Suspect {
 /// operation (R44, R53).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StaleAckBugs {
-    /// After the peer has restarted.
+    /// Keep relying on acknowledgements after the peer has restarted.
     pub(crate) in_restarts: bool,
-    /// After the peer has become suspect.
+    /// Keep relying on acknowledgements after the peer has reported possible data loss.
     pub(crate) in_suspects: bool,
 }
 
@@ -142,7 +142,7 @@ impl Progress {
         now.saturating_sub(self.heard_at) <= u64::from(election_ticks)
     }
 
-    /// Records the sender data of a message. Returns true if the peer has become suspect.
+    /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
     pub(crate) fn observe(&mut self, sender: &Sender, belief: StaleAckBugs) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
@@ -162,8 +162,8 @@ impl Progress {
         if self.suspect.is_none() {
             return false;
         }
-        // The peer may have lost any of the entries it has acknowledged. Replies from earlier boots are ignored from
-        // now on, so `matched` only advances on acknowledgements of this boot.
+        // The peer may have lost any of the entries it has acknowledged. Replies from before its restart are ignored
+        // from now on, so `matched` only advances on new acknowledgements.
         self.require_reconfirmation(belief.in_suspects);
         true
     }

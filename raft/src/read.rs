@@ -20,7 +20,7 @@ const ROUNDS_MAX: usize = 4;
 /// A read that is pending on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Reader {
-    /// The requesting node and its boot number; `None` for a local read of the leader.
+    /// The requesting node and its boot number (restart counter); `None` for a local read of the leader.
     pub(crate) asker: Option<(NodeId, Boot)>,
     pub(crate) id: ReadId,
 }

@@ -39,6 +39,7 @@ pub struct Recovered {
     pub applied: Index,
     /// The newest complete snapshot file, if there is one.
     pub snapshot: Option<SnapshotMeta>,
-    /// Set if this node is suspect: the boot number at which this began.
+    /// Set if this node may have lost acknowledged entries: the boot number (restart counter) at which this was
+    /// detected.
     pub suspicion: Option<Boot>,
 }

@@ -18,22 +18,22 @@ use crate::types::{EntryId, Index, LoadId, NodeId, Space};
 /// Commands that free space are small. Larger ones wait until there is enough space.
 pub(crate) const LOW_SPACE_BATCH_BYTES_MAX: usize = 64 << 10;
 
-/// What to send to a peer.
+/// The next message to send to a peer.
 enum Step {
-    /// Nothing until the peer replies.
+    /// Send nothing until the peer replies.
     Wait,
-    /// At most the commit index.
+    /// Send at most the commit index.
     Idle,
     /// A probe that checks whether the logs match before `next`.
     Probe,
-    /// Entries.
+    /// Send log entries.
     Entries,
     /// A snapshot, because the entries before `next` are no longer in the log.
     Snapshot,
 }
 
 impl Leader {
-    /// Sends each peer what it can receive at the moment.
+    /// Sends each peer the entries or snapshot chunks that it can currently receive.
     pub(crate) fn replicate(&mut self, core: &mut Core) {
         let ids: Vec<NodeId> = self.peers.keys().copied().collect();
         for id in ids {

@@ -24,7 +24,8 @@ pub struct Status {
     pub committed: Index,
     /// Last index confirmed as applied.
     pub applied: Index,
-    /// Set while this node is suspect: the boot number at which this began.
+    /// Set while this node may have lost acknowledged entries: the boot number (restart counter) at which this was
+    /// detected.
     pub suspicion: Option<Boot>,
     /// Set if this node has committed entries that are missing in its leader's log.
     pub conflict: Option<Conflict>,
@@ -51,7 +52,7 @@ pub struct PeerStatus {
     pub in_snapshot: bool,
     /// Whether the peer has responded within the last election timeout.
     pub active: bool,
-    /// Whether the peer is suspect and therefore does not count towards a quorum.
+    /// Whether the peer may have lost acknowledged entries and therefore does not count towards a quorum.
     pub suspect: bool,
     /// Free space on the peer's disk.
     pub space: Space,

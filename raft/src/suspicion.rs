@@ -42,8 +42,9 @@ impl Core {
         is_beyond || is_other
     }
 
-    /// Declares this node suspect. It does not count towards a quorum until a leader has refilled its log. If the node
-    /// crashes before the suspicion is persisted, the next heartbeat raises it again.
+    /// Declares this node suspect, that is, it may have lost acknowledged entries. It does not count towards a quorum
+    /// until a leader has refilled its log. If the node crashes before this state is persisted, the next heartbeat sets
+    /// it again.
     pub(crate) fn raise_suspicion(&mut self) {
         self.suspicion = Some(self.identity.boot);
         self.clearing = None;

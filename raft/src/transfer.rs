@@ -85,8 +85,8 @@ impl Leader {
             .map(|(id, _)| *id)
     }
 
-    /// Returns whether a member can become the leader: it must be a responsive voter that is not suspect, has disk
-    /// space, and needs no snapshot.
+    /// Returns whether a member can become the leader: it must be a responsive voter that is not suspected of data
+    /// loss, has disk space, and needs no snapshot.
     fn can_lead(&self, core: &Core, id: NodeId) -> bool {
         core.configuration().voters.contains(&id)
             && self.peers.get(&id).is_some_and(|peer| {

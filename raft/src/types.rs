@@ -34,7 +34,7 @@ id! {
     Incarnation
 }
 id! {
-    /// Boot number within an incarnation. It is incremented and synced before the node sends any message.
+    /// Restart counter within an incarnation. It is incremented and synced before the node sends any message.
     Boot
 }
 id! {

@@ -88,14 +88,14 @@ impl Writes {
         token
     }
 
-    /// Entries from `from` on are replaced, so pending writes no longer confirm them.
+    /// Records that entries from `from` on are replaced, so pending writes no longer confirm them.
     pub(crate) fn truncate_from(&mut self, from: Index) {
         for claim in &mut self.claims {
             claim.last = claim.last.min(from.prev());
         }
     }
 
-    /// The write being assembled shortens the log on disk to `last`.
+    /// Records that the write being assembled shortens the log on disk to `last`.
     pub(crate) fn rewind_to(&mut self, last: Index) {
         self.submitted = last;
     }

@@ -62,9 +62,9 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, ta
 struct Connection {
     stream: TcpStream,
     asker: IpAddr,
-    /// When the port was opened.
+    /// Time at which the DNS port was opened.
     began: Instant,
-    /// Time from `began` to the last query, or to the start of the connection.
+    /// Time of the last query (or of the start of the connection), in microseconds since the DNS port was opened.
     heard_us: Arc<AtomicU64>,
     answerer: Arc<DnsResponder>,
 }

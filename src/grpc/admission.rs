@@ -67,7 +67,7 @@ pub(super) async fn run(
     let mut answer = pin!(dispatch::handle(row, call));
     poll_fn(|cx| -> Poll<EncodedResponse> {
         let polled = answer.as_mut().poll(cx);
-        // The request has started, so the next one may.
+        // This request has started, so its permit is released for the next queued request.
         turn.take_if(|turn| !turn.lasts);
         polled
     })

@@ -29,9 +29,9 @@ pub(super) const CONNECTION_BODIES_BYTES_MAX: usize = 32 << 20;
 /// small ones: otherwise a thousand unfinished streams of 64 KiB would use 64 MiB for a single connection. The
 /// flow-control windows do not prevent this, because they are released as bytes arrive.
 const SMALL_BYTES_MAX: usize = 64 << 10;
-/// Minimum amount reserved at a time.
+/// Minimum number of bytes reserved at a time.
 pub(super) const STEP_BYTES: usize = 4 << 10;
-/// Unit in which the budget is counted.
+/// Granularity of the memory budget, in bytes.
 const UNIT_BYTES: usize = 1 << 10;
 
 /// Memory budget for the messages being read in this process.
@@ -92,7 +92,7 @@ pub(super) enum Encoding {
     Identity,
     /// Messages may be compressed with gzip.
     Gzip,
-    /// Unsupported. Compressed messages cannot be read.
+    /// An unsupported encoding. Compressed messages cannot be read.
     Other,
 }
 

@@ -18,7 +18,7 @@ const CLIENTS_MAX: usize = 100;
 /// Maximum total size of the responses. Additional responses are omitted.
 const RESPONSES_BYTES_MAX: usize = 4 << 20;
 
-/// The configs in the client's memory, and those in its files.
+/// The client caches that are queried: configs in memory, and configs in snapshot files.
 const KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 
 impl Client {

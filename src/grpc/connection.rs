@@ -14,7 +14,7 @@ use engine::listener::ConnectionHandle;
 use engine::metrics::Grpc;
 use engine::shutdown::Shutdown;
 
-/// A registered client, that is, one that has sent its setup on the stream of its connection.
+/// A registered client, that is, one that has sent its `ConnectionSetupRequest` on the stream of its connection.
 ///
 /// It stays registered as long as the stream is open. Code that keeps a reference for longer must check
 /// [`Client::is_unregistered`].
@@ -36,7 +36,7 @@ pub struct Client {
     pub(super) logins: ConnectionCredentials,
     /// True if pushes are withheld from the client until it has permission for them.
     pub(super) lacks_rights: AtomicBool,
-    /// True once a lagging node has asked the client to move.
+    /// True once this node, because it is lagging, has asked the client to reconnect to another node.
     pub(super) is_evacuated: AtomicBool,
     /// True if the client is in [`Connections::to_review`].
     is_to_be_reviewed: AtomicBool,
@@ -53,7 +53,7 @@ pub struct Setup {
     pub version: Box<str>,
     /// Name of the application, taken from the labels; may be empty.
     pub app_name: Box<str>,
-    /// The namespace as written by the client. Only used in lists.
+    /// The namespace as sent by the client. Only shown in client lists.
     pub namespace: Box<str>,
     /// `source`, `module`, `AppName`, `Vipserver-Tag`, `app_<name>` …
     pub labels: Arc<ClientLabels>,
@@ -157,11 +157,11 @@ impl Client {
         self.heard_ms.store(self.line.age_ms(), Ordering::Relaxed);
     }
 
-    /// Drops all state kept for the client. Returns false if this has already happened.
+    /// Drops all state kept for the client. Returns false if it was already dropped.
     fn drop_extensions(&self) -> bool {
         let kept = self.extensions().take();
         self.pushes.end();
-        // Dropped after the lock is released, because destructors may access the client.
+        // The state is dropped after the lock is released, because destructors may access the client.
         kept.is_some()
     }
 

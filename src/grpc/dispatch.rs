@@ -93,8 +93,9 @@ impl Call {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
-    /// Fails on a lagging node for a client that is still connected although it was asked to move. The Go SDK obeys a
-    /// `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot parse one.
+    /// Fails if this node is lagging and the client is still connected although it was asked to reconnect to another
+    /// node. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot
+    /// parse one.
     pub(super) fn check_not_evacuated(&self) -> Result<(), Failure> {
         if self.client.is_evacuated.load(Relaxed) {
             self.gateway.readiness.check_not_lagging()?;
@@ -102,7 +103,8 @@ impl Call {
         Ok(())
     }
 
-    /// Like `caller`, for requests whose resources are known only to the service layer, which records their denials.
+    /// Like `caller`, but the service layer records the denials. Used for requests whose resources are known only to
+    /// the service layer.
     pub fn observed_caller(&self) -> Caller {
         let mut caller = self.caller();
         // The access check has already recorded clients without credentials.
@@ -139,7 +141,8 @@ impl Call {
         ClientPermissions::of(self.gateway.access(), &self.client)
     }
 
-    /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if there was nothing to do.
+    /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if no compression
+    /// was needed.
     pub(super) async fn compress(&self, json: &SharedJson) -> bool {
         let is_needed = self.takes_gzip && json.needs_compression();
         if is_needed {
@@ -161,7 +164,7 @@ impl Call {
 
     /// Stores the user determined by the access check.
     pub(super) fn set_identity(&self, who: Identity, authorization: Option<Authorization>) {
-        // Each request is checked only once, so this never replaces a value.
+        // Each request is checked only once, so the identity is never overwritten.
         let _first = self.who.set(who);
         let _first = authorization.map(|authorization| self.authorization.set(authorization));
     }
@@ -206,7 +209,7 @@ impl Failure {
         }
     }
 
-    /// The client is not registered (any more). It opens a new connection.
+    /// The error for a client that is not (or no longer) registered. The client then opens a new connection.
     pub fn unregistered() -> Failure {
         Failure::Exception {
             code: code::UNREGISTERED,
@@ -451,7 +454,8 @@ pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedResponse
 /// Error message of a node that has not loaded its data yet.
 pub(super) const STARTING: &str = "Server is starting,please try later.";
 
-/// Returns whether the request needs data from the log. Such requests are only answered after this node has caught up.
+/// Returns whether the request needs data from the Raft log. Such requests are only served after this node has caught
+/// up.
 pub(super) fn is_config_request(name: &str) -> bool {
     name.starts_with("Config")
 }

@@ -17,7 +17,7 @@ use super::gateway::Gateway;
 use super::redirect::move_in_batches;
 use engine::clock;
 
-/// Interval between checks for clients that are due to be asked.
+/// Interval between checks for clients that are due for another reconnect request.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Delay between the first and the second request to a client. It doubles with each additional request.
 const BACKOFF_MIN: Duration = Duration::from_secs(5);
@@ -32,8 +32,8 @@ type Application = (IpAddr, Box<str>, Box<str>);
 struct Backoffs(HashMap<Application, (Instant, Duration)>);
 
 impl Backoffs {
-    /// Whether the application is asked in the round that started at `now`. The result is the same for all its
-    /// connections.
+    /// Whether the application gets a reconnect request in the round that started at `now`. The result is the same for
+    /// all its connections.
     fn is_due(&mut self, application: Application, now: Instant) -> bool {
         let (next, backoff) = self.0.entry(application).or_insert((now, Duration::ZERO));
         if *next <= now {

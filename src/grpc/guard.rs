@@ -1,5 +1,5 @@
-//! Access checks before a request is handled. Every type of request must define which permissions it needs; its row
-//! does not compile otherwise.
+//! Access checks before a request is handled. Every type of request must define which permissions it needs; its handler
+//! cannot be registered otherwise (compile error).
 
 use std::net::IpAddr;
 
@@ -92,7 +92,8 @@ async fn identify_and_check<R: Guarded>(
             Ok(who) => {
                 let mut permits = |needs: AccessRequirement<'_>| access.permit(&who, &needs);
                 let permitted = match is_observed {
-                    // Operators must be informed of every resource that will be omitted.
+                    // Operators must be informed of every resource that will be omitted from the response, so all
+                    // resources are checked.
                     true => request.needs(&mut permits),
                     false => request.needs_some(&mut permits),
                 };
@@ -161,8 +162,8 @@ pub(super) fn address(call: &Call) -> IpAddr {
     call.client.remote.ip().to_canonical()
 }
 
-/// The response to a client without the required permission. While the node has no user data, clients are made to try
-/// another node.
+/// The response to a client without the required permission. While the node has no user data, the response makes the
+/// client try another node.
 pub(super) fn denied_failure(denied: Denied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();

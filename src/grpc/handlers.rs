@@ -23,7 +23,7 @@ use super::permissions::ClientPermissions;
 use crate::service::access::review::PermissionReview;
 use domain::model::ServiceKey;
 
-/// All rows of the table.
+/// All entries of the handler table.
 pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
     let named = internal::ROWS.iter().chain(fuzzy::ROWS);
     let named = named.chain(lock::ROWS).chain(ai::ROWS);
@@ -92,7 +92,7 @@ pub(super) fn forbidden(client: &Client, check: &mut Check<'_>) -> Vec<&'static 
 mod tests {
     use crate::grpc::dispatch::is_config_request;
 
-    /// Every new row must be added here, so that its author decides whether it needs data from the log.
+    /// Every new request type must be added here, so that its author decides whether it needs data from the Raft log.
     #[test]
     fn every_request_type_declares_whether_it_needs_the_log() {
         let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::rows()

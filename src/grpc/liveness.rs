@@ -31,7 +31,7 @@ enum LivenessAction {
     Close,
 }
 
-/// `asked` is the time since the client was probed, if it has sent nothing since.
+/// Decides what to do with a client. `asked` is the time since the client was probed, if it has sent nothing since.
 fn verdict(silent: Duration, stuck: Duration, asked: Option<Duration>) -> LivenessAction {
     match asked {
         _ if stuck >= STUCK_MAX => LivenessAction::Close,
@@ -42,8 +42,8 @@ fn verdict(silent: Duration, stuck: Duration, asked: Option<Duration>) -> Livene
     }
 }
 
-/// When a client was probed, and when its last message before the probe arrived, both as `Line::age_ms`. Messages
-/// before and after the probe have different timestamps, because they are at least twenty seconds apart.
+/// When a client was probed, and when its last message before the probe arrived, both as `ConnectionHandle::age_ms`.
+/// Messages before and after the probe have different timestamps, because they are at least twenty seconds apart.
 #[derive(Clone, Copy, Debug)]
 struct LivenessCheck {
     at_ms: u64,

@@ -28,7 +28,7 @@ pub(super) struct MessageQueue {
     /// Whether messages may be compressed.
     pub(super) takes_gzip: bool,
     state: Mutex<State>,
-    /// Notified when a waiting message was sent.
+    /// Notified when a queued message was sent.
     sent: Notify,
 }
 
@@ -182,7 +182,7 @@ impl MessageQueue {
         }
     }
 
-    /// Milliseconds for which the oldest message has been waiting, or for which the socket has been full.
+    /// Milliseconds for which the oldest message has been queued, or for which the socket buffer has been full.
     pub(super) fn stuck_for_ms(&self) -> u64 {
         let state = self.state();
         let waiting = match state.waiting.is_empty() {

@@ -4,8 +4,8 @@
 //! dropped because of a missing permission. It is withheld, and resumes as soon as the client has the permission.
 //! Connections and registered instances are not affected.
 //!
-//! While authentication is not required, this module records which clients have state that would require it: a client
-//! may stay connected for hours without sending a request that could be recorded.
+//! While authentication is not required, this module records which clients have subscriptions or instances that would
+//! require it: a client may stay connected for hours without sending a request that could be recorded.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -110,7 +110,8 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
 
 fn review(gateway: &Gateway, client: &Arc<Client>) {
     let rights = ClientPermissions::of(gateway.access(), client);
-    // IMPORTANT: cleared before the review, not after it. A concurrent request that withholds a push sets it again.
+    // IMPORTANT: the flag is cleared before the permission check, not after it. A concurrent request that withholds a
+    // push sets it again.
     let lacked = client.lacks_rights.swap(false, Ordering::AcqRel);
     if rights.access.is_none() && !lacked {
         return;

@@ -67,9 +67,9 @@ struct Acks {
 /// The part of the client's response that a pending push needs.
 #[derive(Debug)]
 enum PendingPush {
-    /// Only the acknowledgement.
+    /// The push only waits for the acknowledgement.
     Ack(oneshot::Sender<Result<(), PushError>>),
-    /// The JSON of the response.
+    /// The push waits for the JSON body of the response.
     Body(oneshot::Sender<Result<Bytes, PushError>>),
 }
 
@@ -250,8 +250,8 @@ impl Pushes {
             }
             acks.last += 1;
             let id = acks.last;
-            // IMPORTANT: must be registered before the message is sent, because the response may arrive before this
-            // thread continues.
+            // IMPORTANT: the pending push must be registered before the message is sent, because the response may
+            // arrive before this thread continues.
             acks.waiting.insert(id, waits(sender));
             id
         };

@@ -1,7 +1,7 @@
 //! Moving clients to other nodes with `ConnectResetRequest`.
 //!
-//! This is only a request. The client opens a new connection, closes this one, and registers its instances again some
-//! seconds later. They stay listed meanwhile. A client that ignores the request stays connected.
+//! The client is not forced to move. If it complies, it opens a new connection, closes this one, and registers its
+//! instances again some seconds later. They stay listed meanwhile. A client that ignores the request stays connected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -221,7 +221,8 @@ impl Retries {
             .map(|refused| (refused.row, refused.payload.clone()))?;
         let mut attempt = pin!(handle(row, payload));
         poll_fn(|context| {
-            // The lock is held while the handler runs, so that it cannot take effect after a deregistration has cancelled it.
+            // The lock is held while the handler runs, so that the retry cannot take effect after a deregistration has
+            // cancelled it.
             let mut state = self.0.state();
             if state.rejected_request(key, id).is_none() {
                 return Poll::Ready(None);
@@ -231,7 +232,7 @@ impl Retries {
                 state.requests.remove(key);
             }
             if answer.succeeded && key.0 == Kind::Subscription {
-                // The client does not receive the response.
+                // The client does not receive the response to a retry, so the service is pushed instead.
                 handlers::push_service(client, &key.1);
             }
             Poll::Ready(Some(answer))

@@ -34,7 +34,7 @@ pub(super) const UNARY_PATH: &str = "/Request/request";
 pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 
 /// Maximum time that a request waits for its connection to be registered. SDKs send their first requests a few
-/// milliseconds after the setup, on streams that may overtake it.
+/// milliseconds after the `ConnectionSetupRequest`, on streams that may overtake it.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_millis(200);
 /// Maximum time for which a starting node holds a listen request of the Python SDK. After an outage, that SDK often connects twice
 /// within a second. If it closes the first connection with such a request in flight, it never listens again.
@@ -55,7 +55,7 @@ pub(super) struct GrpcSession {
     /// Whether the connection was ever registered. Once it is unregistered again, requests need not wait for a
     /// registration.
     was_registered: AtomicBool,
-    /// Notified when the connection is registered, or will never be.
+    /// Notified when the connection is registered, or when it is clear that it never will be.
     settled: Notify,
     /// Whether the bidirectional stream is open.
     has_stream: AtomicBool,
@@ -122,7 +122,7 @@ impl GrpcSession {
         self.settled.notify_waiters();
     }
 
-    /// Returns true for the first stream, then false until that stream has ended.
+    /// Claims the bidirectional stream of the connection. Returns false if another stream is still open.
     pub(super) fn take_stream(&self) -> bool {
         !self.has_stream.swap(true, Ordering::AcqRel)
     }
@@ -132,7 +132,7 @@ impl GrpcSession {
         *self.queue_slot() = Some(queue);
     }
 
-    /// The client. Waits for a registration that may still arrive.
+    /// Returns the registered client. Waits for a registration that may still arrive.
     async fn registered(&self) -> Option<Arc<Client>> {
         if let Some(client) = self.client() {
             return Some(client);

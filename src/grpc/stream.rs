@@ -33,9 +33,9 @@ use engine::listener::{GrpcStatus, reject};
 const UNCOUNTED_BYTES: usize = STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_POLL: usize = 32;
-/// Maximum number of labels and abilities in a setup. Additional ones are ignored.
+/// Maximum number of labels and abilities in a `ConnectionSetupRequest`. Additional ones are ignored.
 const LABELS_MAX: usize = 64;
-/// Maximum length in bytes of a string in a setup. Longer ones are truncated.
+/// Maximum length in bytes of a string in a `ConnectionSetupRequest`. Longer ones are truncated.
 const TEXT_BYTES_MAX: usize = 512;
 
 /// Prefix of client versions that send a request in two segments, the second only after the first was acknowledged: the
@@ -235,12 +235,12 @@ impl Stream {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("this node is stopping"));
         }
-        // The Rust SDK sends its setup before the server check.
+        // The Rust SDK sends its `ConnectionSetupRequest` before the server check.
         if self.client.is_none() && self.conversation.check_limits().is_err() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("too many connections from this address"));
         }
-        // A second setup is ignored.
+        // A second `ConnectionSetupRequest` is ignored.
         let Some(queue) = self.queue.take() else {
             return Ok(());
         };

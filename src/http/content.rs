@@ -115,7 +115,7 @@ impl AdaptiveBodyWriter {
         }
         let whole = made.map(|()| Content::Whole(Full::new(self.gathered.split().freeze())));
         if let Some(content) = self.content {
-            // Fails if the client has closed the connection; nothing is left to do then.
+            // Sending fails if the client has closed the connection; nothing is left to do then.
             drop(content.send(whole));
         }
     }
@@ -210,7 +210,7 @@ impl PartWriter {
     /// Ends the body. If `made` is an error, the connection is closed instead.
     pub(super) fn end(mut self, made: io::Result<()>) {
         let end = made.and_then(|()| self.flush()).map(|()| Part::End);
-        // Fails if the client has closed the connection; nothing is left to do then.
+        // Sending fails if the client has closed the connection; nothing is left to do then.
         drop(self.parts.blocking_send(end));
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
 
 fn writes(route: &Route) -> bool {
     match route.access {
-        // Nacos moves clients with GET.
+        // The Nacos routes that move clients to other nodes use GET, although they are writes.
         Access::OperatorWrite => true,
         Access::ConfigRead | Access::ConfigList | Access::NamingRead | Access::NamingList => false,
         _ => route.verb != Verb::Get && !route.path.ends_with("/login"),

@@ -56,7 +56,7 @@ fn area(route: &Route) -> Option<Area> {
 /// history.)
 pub(super) fn is_audited(route: &Route) -> bool {
     match route.access {
-        // Nacos moves clients with GET.
+        // The Nacos routes that move clients to other nodes use GET, although they are writes.
         Access::OperatorWrite => true,
         Access::NamespaceWrite | Access::Users | Access::OwnPassword => route.verb != Verb::Get,
         _ => false,

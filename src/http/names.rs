@@ -16,7 +16,7 @@ use engine::error::{Error, Result};
 pub(super) fn config<'a>(params: &'a Params<'_>) -> Name<'a> {
     Name {
         namespace: params.namespace().or_else(|| {
-            // Only imports use this name.
+            // Only import requests use this parameter name.
             params.get("import")?;
             params.get("namespace")
         }),

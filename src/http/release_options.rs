@@ -1,4 +1,4 @@
-//! Release options in the parameters of a request whose body has a Nacos format: imports, copies and the AI registry.
+//! Release options in the parameters of a request whose body has a Nacos format: imports, clones and the AI registry.
 //! The parameters have the same names as the fields of `/v3/console/rnacos/releases`.
 
 use super::routes::Call;

@@ -55,7 +55,8 @@ pub(super) fn json(content_type: HeaderValue, value: &impl Serialize) -> Reply {
 pub(super) fn json_with(status: StatusCode, content_type: HeaderValue, value: &impl Serialize) -> Reply {
     match serde_json::to_vec(value) {
         Ok(body) => reply(status, Some(content_type), body),
-        // Types of this server can always be serialized. If one cannot, the error is reported.
+        // The response types of this server can always be serialized. If serialization fails anyway, the error is
+        // reported.
         Err(error) => reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), error.to_string()),
     }
 }

@@ -17,7 +17,7 @@ use engine::error::{Error, Result};
 pub(super) struct Request {
     /// Method of the request.
     pub method: Method,
-    /// The target. For a very long request line, only the part before the `?`.
+    /// The request target. For a very long request line, only the part before the `?`.
     pub uri: Uri,
     /// Headers of the request.
     pub headers: HeaderMap,
@@ -97,7 +97,8 @@ impl Request {
         self.raw_header(name).and_then(|value| value.to_str().ok())
     }
 
-    /// Requests have few headers, so a search costs less than parsing and hashing the name.
+    /// Finds a header by linear search. Requests have few headers, so this costs less than parsing and hashing the
+    /// name.
     fn raw_header(&self, name: &str) -> Option<&http::HeaderValue> {
         let mut headers = self.headers.iter();
         let found = headers.find(|(known, _)| known.as_str().eq_ignore_ascii_case(name));
@@ -155,7 +156,7 @@ fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
 /// The path without the prefix `/nacos`.
 pub(super) fn without_context(path: &str) -> &str {
     match path.strip_prefix("/nacos") {
-        // Entered by users in a browser.
+        // Users enter the bare context path in a browser.
         Some("") => "/",
         Some(rest) if rest.starts_with('/') => rest,
         _ => path,

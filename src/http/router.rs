@@ -60,7 +60,7 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
     let (verb, head) = match *method {
         Method::GET => (Verb::Get, false),
         Method::HEAD => (Verb::Get, true),
-        // The default health check of HAProxy.
+        // The default health check of HAProxy uses OPTIONS.
         Method::OPTIONS if any.is_probe() => (Verb::Get, false),
         Method::POST => (Verb::Post, false),
         Method::PUT => (Verb::Put, false),

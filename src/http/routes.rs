@@ -58,7 +58,7 @@ pub(super) enum Needs {
     Leader,
     /// The service registry. A starting node rejects reads. Operators can limit these requests.
     Registry,
-    /// Nothing.
+    /// The route needs no data.
     Nothing,
 }
 
@@ -95,38 +95,38 @@ impl Verb {
 /// Permission that a client needs. `http::guard` defines the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// None; for health, state and metrics.
+    /// No permission is needed. Used for health, state and metrics.
     Open,
-    /// To read a config.
+    /// Permission to read a config.
     ConfigRead,
-    /// To list configs. The list contains only those that the client may read.
+    /// Permission to list configs. The list contains only those that the client may read.
     ConfigList,
-    /// To read a config or, if a marker is among the parameters, to list configs.
+    /// Permission to read a config or, if a query parameter requests a list, to list configs.
     ConfigReadOrList,
-    /// To write a config.
+    /// Permission to write a config.
     ConfigWrite,
     /// Any authenticated user. The handler checks the permission for each resource.
     Checked,
     /// Any authenticated user, or anonymous access to public AI registry resources if the settings allow it. The
     /// handler checks the permission for each resource.
     Shown,
-    /// To read services and instances.
+    /// Permission to read services and instances.
     NamingRead,
-    /// To list services. The list contains only those that the client may read.
+    /// Permission to list services. The list contains only those that the client may read.
     NamingList,
-    /// To register and deregister instances, send heartbeats, and change services, clusters and instances.
+    /// Permission to register and deregister instances, send heartbeats, and change services, clusters and instances.
     NamingWrite,
-    /// To read namespaces.
+    /// Permission to read namespaces.
     NamespaceRead,
-    /// To change namespaces.
+    /// Permission to change namespaces.
     NamespaceWrite,
-    /// To read the state of the cluster.
+    /// Permission to read the state of the cluster.
     Operator,
-    /// To change the cluster or move its clients.
+    /// Permission to change the cluster or move its clients.
     OperatorWrite,
-    /// To read or change users, roles and permissions.
+    /// Permission to read or change users, roles and permissions.
     Users,
-    /// To change the password of a user. All users may change their own.
+    /// Permission to change the password of a user. All users may change their own.
     OwnPassword,
 }
 

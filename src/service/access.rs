@@ -88,7 +88,7 @@ pub struct Credentials<'a> {
     pub server_identity: Option<&'a str>,
 }
 
-/// What a request requires.
+/// The authentication or permission that a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessRequirement<'a> {
     /// No login.
@@ -190,7 +190,8 @@ impl Access {
         }
     }
 
-    /// How applications are protected: by the setting of this node or, if that is unset, by the cluster-wide switch.
+    /// Returns the authentication mode for applications: the setting of this node or, if that is unset, the
+    /// cluster-wide switch.
     fn applications(&self) -> Guarded {
         match self.settings.applications {
             Some(guarded) => guarded,
@@ -287,7 +288,8 @@ impl Access {
         if allowed { Ok(()) } else { Err(Denied::NotAllowed) }
     }
 
-    /// The subset of a list that a client may see, in one namespace or in all. Fails if the client may read nothing.
+    /// Returns a filter for the resources that a client may list, in one namespace or in all. Fails if the client may
+    /// read nothing.
     ///
     /// # Errors
     /// As [`Access::permit`].

@@ -31,14 +31,14 @@ const CONSECUTIVE_OLD_ROWS_MAX: usize = 1_000;
 /// Number of rows that an export reads at a time.
 const EXPORT_BATCH_SIZE: usize = 1_000;
 
-/// Filter for rows. An empty field matches all rows.
+/// Filter for the activity feed. An empty field matches all rows.
 #[derive(Clone, Debug)]
 pub struct ActivityFilter {
-    /// User, action, target and time.
+    /// Filter by user, action, target and time.
     pub audit: AuditFilter,
     /// Substring of the target, the user, the address, the reason, or the name of an AI registry entry.
     pub part: SearchText,
-    /// The namespace.
+    /// Namespace to match; `None` for all namespaces.
     pub namespace: Option<NamespaceId>,
     /// Resource kinds to include.
     pub kinds: Vec<StoredKind>,
@@ -50,7 +50,7 @@ pub struct ActivityFilter {
     pub only_emergencies: bool,
 }
 
-/// A change.
+/// One change in the activity feed.
 #[derive(Debug, Serialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -85,7 +85,7 @@ pub struct ActivityPage {
     next: Option<u64>,
 }
 
-/// What a caller may read.
+/// The resources that a caller may read.
 struct ReadScope<'a> {
     rights: &'a CallerPermissions,
     is_administrator: bool,
@@ -170,7 +170,7 @@ impl Services {
         }
     }
 
-    /// `None` if the caller may not see the row.
+    /// Converts an audit record into an activity feed entry; `None` if the caller may not see it.
     fn change_of(&self, number: u64, record: Record, sight: &mut ReadScope<'_>) -> Result<Option<Change>> {
         let action = Action::from_name(&record.action).unwrap_or(Action::AuditLost);
         let subject = AuditSubject::of(action, &record.target);
@@ -319,7 +319,7 @@ impl Change {
             return false;
         }
         if before.version.is_some() {
-            // If the change covers several versions, none is named.
+            // If the change covers several versions, no single version is shown.
             self.version = before.version.clone().filter(|_| self.versions == 0);
             self.versions += 1;
             self.row.action.clone_from(&before.row.action);
@@ -361,7 +361,8 @@ fn version_in(key: &ConfigKey, name: &str) -> Option<String> {
     version.map(str::to_owned)
 }
 
-/// Tools and resources are also removed when a version is released again without them.
+/// Returns the action name for a change of an AI registry config. Tools and resources are also removed when a version
+/// is released again without them.
 fn ai_action(key: &ConfigKey, is_removed: bool) -> &'static str {
     let is_deleted = is_removed && ![mcp::TOOLS, mcp::RESOURCES].contains(&key.group());
     match (StoredKind::of_group(key.group()), is_deleted) {

@@ -4,7 +4,8 @@
 //! release changes all configs of a server or agent in one log entry. Editing such a config manually changes the
 //! registry, because lookups by name use an index derived from the configs ([`index`]).
 //!
-//! Their addresses are instances of services. Every permission is checked here, before anything is looked up.
+//! The endpoints of MCP servers and agents are service instances. This module checks every permission before any
+//! lookup.
 //!
 //! Prompts and skills have a table of their own ([`resources`]).
 
@@ -52,7 +53,7 @@ pub struct AiRegistry {
 }
 
 impl AiRegistry {
-    /// `index` and `applied` must be notified of changes of the state.
+    /// Creates the AI registry. `index` and `applied` must be notified of state changes.
     pub fn new(
         shared: &Shared,
         store: Store,

@@ -120,7 +120,8 @@ impl Backups {
         self.plan.as_ref()
     }
 
-    /// True for the token from the settings, provided that it is long enough to be safe from guessing.
+    /// Returns whether `given` is the backup token from the settings, and that token is long enough to be safe from
+    /// guessing.
     pub fn accepts(&self, given: &str) -> bool {
         let mut tokens = self.token.iter().flat_map(settings::Secret::forms);
         tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && constant_time_eq(token, given))

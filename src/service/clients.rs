@@ -80,7 +80,7 @@ impl ConnectedClient {
 pub struct Destination {
     /// The address. Clients only follow the redirect if it is in their own server list.
     pub ip: String,
-    /// The main port.
+    /// The main (HTTP) port of the node.
     pub port: u16,
 }
 

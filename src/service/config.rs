@@ -91,7 +91,7 @@ impl ServedVersion {
 /// The configs of the cluster, and the clients of this node that listen to them.
 #[derive(Debug)]
 pub struct Configs {
-    /// Earlier versions.
+    /// The version history of the configs.
     pub history: Histories,
     /// Listener queries for operators.
     pub listeners: Listeners,
@@ -112,7 +112,7 @@ pub struct Configs {
 }
 
 impl Configs {
-    /// `push` must be notified of changes of the state.
+    /// Creates the config service. `push` must be notified of state changes.
     pub fn new(
         shared: &Shared,
         push: Arc<ConfigPush>,

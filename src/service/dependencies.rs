@@ -41,9 +41,9 @@ type Name = (String, String, String);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ClientDependencies {
     client: ConnectedClient,
-    /// Services that it subscribes to.
+    /// Services that the client subscribes to.
     services: Vec<Name>,
-    /// Configs that it listens to.
+    /// Configs that the client listens to.
     configs: Vec<Name>,
 }
 
@@ -58,9 +58,9 @@ pub struct Callers {
     pub sdk: String,
     /// Number of connections that subscribe.
     pub count: usize,
-    /// Some of their addresses.
+    /// Some of the addresses of these processes.
     pub addresses: BTreeSet<String>,
-    /// Configs that they read.
+    /// Configs that these processes read.
     pub configs: BTreeSet<ConfigKey>,
 }
 
@@ -249,7 +249,7 @@ impl Services {
                 "" | "unknown" => process.map_or("", |process| &process.application),
                 name => name,
             };
-            // Without any name, only the address distinguishes them.
+            // Callers without a service or application name are distinguished only by their address.
             let address = if services.is_empty() && application.is_empty() {
                 &*one.ip
             } else {
@@ -281,7 +281,7 @@ impl Services {
         all
     }
 
-    /// Adds what the instances of the service use.
+    /// Adds the services and configs that the instances of the service use.
     fn add_provider_dependencies(
         &self,
         found: &mut ServiceDependencies,

@@ -23,7 +23,7 @@ const CASE_CONFLICTS_MAX: usize = 10;
 pub struct Dns {
     /// Address, suffix and TTL.
     pub settings: settings::Dns,
-    /// Counters of the port.
+    /// Request counters of the DNS port.
     pub(super) counters: Arc<metrics::Dns>,
     /// The namespaces that are served unless [`Dns::is_closed`].
     namespaces: Namespaces,

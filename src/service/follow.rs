@@ -12,7 +12,7 @@
 //! |---|---|
 //! | `sync_loop`, once for `configs` and once for `instances` | reads changes, compares, and copies |
 //! | `watch`, for each of these | maintains the connections for notifications |
-//! | `heartbeats` | sends heartbeats for the remote copies |
+//! | `heartbeats` | sends heartbeats for the instances that were synced to the remote registry |
 //! | `check` | compares what applications receive on both sides |
 //! | `slow_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
 //! | `progress` | stores the report |
@@ -103,9 +103,9 @@ pub struct Status {
     pub url: Box<str>,
     /// User name at the remote registry.
     pub user: Box<str>,
-    /// `running`, `paused` or `finish`.
+    /// Phase of the sync: `running`, `paused` or `finish`.
     pub phase: &'static str,
-    /// The side that wins if both have changed a config: `remote_configs` or `ours`.
+    /// The side that wins if both have changed a config: `theirs` (the remote registry) or `ours` (this cluster).
     pub decides: &'static str,
     /// The namespaces to sync; empty for all.
     pub namespaces: Vec<String>,
@@ -118,7 +118,7 @@ pub struct Status {
     pub is_restored: bool,
     /// Time since the last full comparison of both sides, in milliseconds; `None` before the first one.
     pub lag_ms: Option<i64>,
-    /// Whether the remote registry has been unresponsive for so long that copies of its instances may be stale.
+    /// Whether the remote registry has been unresponsive for so long that the instances synced from it may be stale.
     pub is_stale: bool,
     /// Progress of the sync.
     #[serde(flatten)]
@@ -127,7 +127,8 @@ pub struct Status {
     pub lost: Vec<OverwrittenContent>,
     /// Persistent instances that both sides have changed, each with its service.
     pub instance_conflicts: Vec<String>,
-    /// Whether the task began with a sync base. Without one, any difference at the start counts as a conflict.
+    /// Whether the task began with a sync base (the last state known to be equal on both sides). Without one, any
+    /// difference at the start counts as a conflict.
     pub has_base: bool,
 }
 
@@ -272,7 +273,7 @@ impl Follow {
         }
     }
 
-    /// Stores or deletes any number of sync notes.
+    /// Stores or deletes any number of sync records.
     async fn store_notes(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
             self.edit(SyncEdit::Note(part.to_vec()), &Caller::follower())

@@ -77,7 +77,7 @@ struct PatternWatchRequest<K> {
     pattern: FuzzyPattern,
     known: BTreeSet<K>,
     initializing: bool,
-    /// A moment before the request.
+    /// A point in time before the request, for the ReadIndex wait.
     asked: Moment,
 }
 
@@ -113,7 +113,7 @@ pub trait FuzzyPusher: Sized {
 pub enum FuzzyNotice {
     /// One batch of the diff between the names that the client knew and the existing ones.
     Batch {
-        /// The pattern.
+        /// The watched pattern.
         pattern: Arc<str>,
         /// True for the first synchronisation of this connection.
         initializing: bool,
@@ -124,7 +124,7 @@ pub enum FuzzyNotice {
     },
     /// The first synchronisation is complete.
     Finished {
-        /// The pattern.
+        /// The watched pattern.
         pattern: Arc<str>,
     },
     /// A name was created (true) or deleted.
@@ -416,7 +416,7 @@ struct FuzzyNotifier<K> {
     outbox: Outbox<FuzzySubject<K>>,
     /// Number of synchronisations so far.
     syncs: u64,
-    /// Nothing is sent before this node has caught up with this moment.
+    /// Nothing is sent before this node has applied everything that was visible at this point in time.
     asked: Option<Moment>,
 }
 

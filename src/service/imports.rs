@@ -42,10 +42,10 @@ pub struct ImportOptions {
     pub overwrites: bool,
     /// Message for the history of each config.
     pub message: String,
-    /// The registry for which the import records a sync base; `None` for a source that is not a registry, such as a zip
-    /// file.
+    /// The registry for which the import records a sync base (the last state known to be equal on both sides); `None`
+    /// for a source that is not a registry, such as a zip file.
     pub registry: Option<RegistryId>,
-    /// Whether local changes since the base are treated like any other difference.
+    /// Whether local changes since the sync base was recorded are treated like any other difference.
     pub ignores_base: bool,
     /// The caller, including whether this is a dry run.
     pub caller: Caller,
@@ -97,22 +97,22 @@ fn config_of((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
 /// The services to which an import writes.
 #[derive(Debug)]
 pub struct Importer {
-    /// For users, roles and permissions.
+    /// Imports users, roles and permissions.
     pub access: Arc<Access>,
-    /// For configs and their gray versions.
+    /// Imports configs and their gray versions.
     pub configs: Arc<Configs>,
-    /// For namespaces.
+    /// Imports namespaces.
     pub namespaces: Namespaces,
-    /// For services and persistent instances.
+    /// Imports services and persistent instances.
     pub registry: Arc<ServiceRegistry>,
-    /// For prompts and skills.
+    /// Imports prompts and skills.
     pub resources: Arc<Resources>,
-    /// For the sync base.
+    /// Stores the sync base.
     pub follow: Arc<Follow>,
 }
 
 impl Importer {
-    /// Notice topics that the settings of this node already satisfy.
+    /// Topics of import warnings that do not apply, because the settings of this node already cover them.
     pub fn satisfied_topics(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
             // The notice about all health checks is sufficient.
@@ -186,7 +186,7 @@ impl Importer {
         }
     }
 
-    /// Imports items, each with its base.
+    /// Imports items, each with its sync base entry.
     async fn import_all(
         &self,
         items: Vec<(Item, Option<BaseMd5s>)>,

@@ -1,9 +1,10 @@
 //! Distributed locks: lock requests, and the expiry of leases, waits and offers.
 //!
 //! The locks themselves are part of the replicated state. [`AppliedLocks`] tracks their changes and records when this
-//! node applied each step. Only the leader expires a step, with a command that names it, so a renewal that is applied
-//! first prevents the expiry. The clock is read only here and never while a command is applied. A lease is counted from
-//! the time at which it was applied, so it may end late but never early.
+//! node applied each step (a lease, a wait, or an offer of a free lock to a waiting client). Only the leader expires a
+//! step, with a command that names it, so a renewal that is applied first prevents the expiry. The clock is read only
+//! here and never while a command is applied. A lease is counted from the time at which it was applied, so it may end
+//! late but never early.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -54,7 +55,7 @@ struct LockTable {
 #[derive(Debug)]
 struct TrackedLock {
     lock: Arc<Lock>,
-    /// When this node applied each step that can expire, by log index.
+    /// When this node applied each lease, wait or offer that can expire, by log index.
     heard: HashMap<u64, Instant>,
 }
 
@@ -113,7 +114,7 @@ impl TrackedLock {
         TrackedLock { lock, heard }
     }
 
-    /// The steps that have expired.
+    /// Log indexes of the leases, waits and offers that have expired.
     fn expired_steps(&self, now: Instant) -> impl Iterator<Item = u64> {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
@@ -230,7 +231,8 @@ impl AppliedLocks {
         over.take(count).collect()
     }
 
-    /// Steps that end with a connection: its waits, and locks whose owner is identified only by the connection.
+    /// The waits and leases that end with a connection: its waits, and locks whose owner is identified only by the
+    /// connection.
     fn steps_of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
         let known = self.table();
         let mut ends = Vec::new();
@@ -251,7 +253,7 @@ impl AppliedLocks {
         self.table().locks.len()
     }
 
-    /// True if there are none.
+    /// True if no lock is held or waited for.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

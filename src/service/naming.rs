@@ -154,7 +154,8 @@ impl NewInstance<'_> {
 pub struct Deregistration {
     /// The instance's address and cluster. If it is not in this cluster, all other clusters are searched.
     pub endpoint: Endpoint,
-    /// The kind that the client has given, if any. If it is wrong, nothing happens, as recorded from Nacos.
+    /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it is wrong, nothing
+    /// happens, as observed in Nacos.
     pub kind: Option<Kind>,
 }
 
@@ -224,7 +225,7 @@ pub struct ServiceRegistry {
 }
 
 impl ServiceRegistry {
-    /// `discovery` and `board` must be notified of changes of the state.
+    /// Creates the registry service. `discovery` and `board` must be notified of state changes.
     pub fn new(
         shared: &Shared,
         discovery: Arc<Discovery>,
@@ -466,7 +467,7 @@ pub(super) fn wrong_kind(service: &str, holds: Kind) -> Error {
         Kind::Ephemeral => ("persistent", "ephemeral"),
         Kind::Persistent => ("ephemeral", "persistent"),
     };
-    // The message is recorded from Nacos, including the trailing space.
+    // The message is copied from Nacos, including the trailing space.
     let text = format!(
         "errCode: 400, errMsg: Current service {service} is {kind} service, can't register {other} instance. "
     );

@@ -54,7 +54,7 @@ pub(super) enum PeerQuery {
         /// Data ID of the config.
         data_id: String,
     },
-    /// The listeners of a config, and which of them have the latest version. Returns an `Arrival`.
+    /// The listeners of a config, and which of them have the latest version. Returns a `DeliveryStatus`.
     Arrival {
         /// ID of the namespace.
         namespace: String,
@@ -74,11 +74,11 @@ pub(super) enum PeerQuery {
         /// Data ID of the config.
         data_id: String,
     },
-    /// Statistics of these services. Returns a list of [`Note`](super::naming::notes::Note)s.
+    /// Statistics of these services. Returns a list of `ServiceStats`.
     ServiceNotes(Vec<NamedService>),
-    /// The services and configs that these clients use. Returns [`Links`](super::neighbours::Links).
+    /// The services and configs that these clients use. Returns a list of `ClientDependencies`.
     Links(DependencyQuery),
-    /// The clients that would see a gray version of a config. Returns a `Reach`.
+    /// The clients that would see a gray version of a config. Returns `GrayRuleMatches`.
     Reach {
         /// ID of the namespace.
         namespace: String,
@@ -88,12 +88,12 @@ pub(super) enum PeerQuery {
         data_id: String,
         /// Kind of the rule.
         kind: String,
-        /// The rule.
+        /// Expression of the gray rule.
         expression: String,
     },
     /// The configs that the clients at an address listen to. Returns a list.
     Listened {
-        /// The address.
+        /// IP address of the clients.
         ip: String,
     },
     /// The metrics that the clients at an address report. Returns a map.
@@ -103,10 +103,10 @@ pub(super) enum PeerQuery {
     KeepClients {
         /// Number of clients to keep.
         keep: usize,
-        /// `ip:port` of the node for the others. Without it, each client chooses a node.
+        /// `ip:port` of the node to which the other clients are redirected. Without it, each client chooses a node.
         to: Option<String>,
     },
-    /// Digests of the state after these log entries. Returns [`Points`](super::cluster::agreement::Points).
+    /// Digests of the state after these log entries. Returns `StateDigests`.
     Points {
         /// Indices of the entries.
         at: Vec<u64>,
@@ -136,7 +136,7 @@ pub(super) enum PeerQuery {
     /// Health details of instances. Returns a list of [`HealthReport`](super::naming::health::HealthReport)s in the
     /// same order.
     Health {
-        /// The instances.
+        /// The instances to report on.
         instances: Vec<InstanceName>,
     },
     /// The subscriptions of a naming client. Returns a [`NamingClientReport`](super::naming::clients::NamingClientReport), or null
@@ -397,7 +397,7 @@ impl PeerQuerier {
     }
 }
 
-/// Never `None` in practice, since all these types can be serialized.
+/// Encodes a query or response as JSON. Never `None` in practice, since all these types can be serialized.
 pub(super) fn encode_json(value: &impl Serialize) -> Option<Bytes> {
     serde_json::to_vec(value).ok().map(Bytes::from)
 }

@@ -210,7 +210,7 @@ impl Proposals {
         } = edit
         {
             self.check_rules(wanted)?;
-            // `state` decides what a rule covers, and older nodes would drop the mark.
+            // The state machine decides whether a rule covers prompts and skills, and older nodes would drop this flag.
             wanted
                 .rules
                 .iter_mut()
@@ -267,7 +267,8 @@ impl Proposals {
                  published",
                 other.id
             ))),
-            // Each version includes a list of all versions, from which the other one would be missing.
+            // Each version of an MCP server or agent includes a list of all versions, from which the other proposal's
+            // version would be missing.
             Some(other)
                 if other
                     .configs
@@ -289,8 +290,8 @@ impl Proposals {
         }
     }
 
-    /// Checks conditions that may have changed since a proposal was opened and that `state` does not know. Returns
-    /// whether the proposal only removes.
+    /// Checks conditions that may have changed since a proposal was opened and that the state machine does not know.
+    /// Returns whether the proposal contains only removals.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
         self.check_owner(caller, &proposal.configs)?;
         if let Some(wanted) = &proposal.rules {
@@ -328,7 +329,7 @@ impl Proposals {
                 "at most {RULES_MAX} rules can be set per request"
             )));
         }
-        // Otherwise neither the configs nor the rule could ever be changed.
+        // With a higher number of approvals, neither the configs nor the rule could ever be changed.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
             return Err(Error::Invalid(format!(
                 "a rule can require at most {APPROVALS_MAX} approvals"

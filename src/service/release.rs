@@ -38,7 +38,7 @@ use engine::error::{Error, Result};
 
 /// Maximum length of the reason that the history keeps with each change, in characters.
 const REASON_MAX: usize = 1_024;
-/// Number of recent audit rows in which a release must appear for a caller to add to it.
+/// Number of recent audit rows that are searched for a release when a caller adds changes to it.
 const RECENT_ROWS: usize = 100_000;
 
 /// Runs releases through the pipeline.
@@ -187,14 +187,16 @@ impl Releases {
                 release.steps.len()
             )));
         }
-        // Deleting a prompt or skill that differs is the way to get the other site's content for it.
+        // Deletions are allowed in a read-only synced namespace: deleting a prompt or skill that differs lets the sync
+        // fetch the other site's content.
         if let Form::Resource(put) = &release.form
             && put.resource.is_some()
         {
             self.log.check_locally_owned(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
-            // A pre-existing gray version must not override a read-only copy forever.
+            // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
+            // override the synced config forever.
             if !step.removes_gray_version() {
                 self.log.check_locally_owned(caller, &step.key().namespace_id())?;
             }
@@ -238,8 +240,8 @@ impl Releases {
         }
     }
 
-    /// Only its author may add to a release, because an undo reverts the entire release and needs the permissions for
-    /// all of it.
+    /// Checks that the caller is the author of a release. Only the author may add to it, because an undo reverts the
+    /// entire release and needs the permissions for all of it.
     async fn check_author(&self, caller: &Caller, id: u64) -> Result<()> {
         self.log.catch_up().await?;
         let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());

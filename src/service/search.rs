@@ -12,7 +12,7 @@ const COMPILED_BYTES_MAX: usize = 4 << 20;
 /// A search pattern, with `*` as a wildcard.
 #[derive(Clone, Debug, Default)]
 pub struct SearchText {
-    /// `None`: everything matches.
+    /// The compiled pattern; `None` if everything matches.
     expression: Option<Regex>,
 }
 

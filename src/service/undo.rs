@@ -96,7 +96,7 @@ impl Services {
                     .last_with_reason(caller, namespace, &reason, of_resources)?
             }
         };
-        // Older changes have the ID 0.
+        // Changes made before release IDs existed have the ID 0.
         if ids.first().is_none_or(|oldest| *oldest == 0) {
             return Ok(Default::default());
         }

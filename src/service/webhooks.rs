@@ -82,7 +82,7 @@ pub struct Webhooks {
 pub struct Wakeups(Notify);
 
 impl Wakeups {
-    /// Called on the applier's thread.
+    /// Wakes the webhook tasks if a hook has changed. Called on the applier's thread.
     pub fn on_change(&self, events: &[Event]) {
         let is_of_hooks = |event: &Event| match event {
             Event::NamingSwitched { name, .. } => StoredKind::of_switch(name) == StoredKind::Webhook,
@@ -183,7 +183,7 @@ impl Webhooks {
         })
     }
 
-    /// A hook that cannot be read counts as enabled, so that its task reports the error.
+    /// Whether a hook is enabled. A hook that cannot be read counts as enabled, so that its task reports the error.
     fn is_enabled(&self, number: u32) -> bool {
         self.hook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
@@ -239,8 +239,8 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read while the number is free, so that if another hook takes the number first, this position skips none
-            // of its changes.
+            // Read the position while the hook number is still free, so that if another hook takes the number first,
+            // this position skips none of its changes.
             let end = self.next_change_number().await?;
             let (number, position, free) = self.free_number()?;
             let start = Progress::starting_at(end, &position);
@@ -275,7 +275,7 @@ impl Webhooks {
         Ok(hook)
     }
 
-    /// Number that the next change will have.
+    /// The audit log row number that the next change will have.
     async fn next_change_number(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
         let end = tokio::task::spawn_blocking(move || state.audit_since(u64::MAX, 0)).await;

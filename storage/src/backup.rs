@@ -35,8 +35,8 @@ const VERSION: u32 = 1;
 /// Maximum accepted size of a manifest.
 const MANIFEST_BYTES_MAX: usize = 1 << 20;
 
-/// Writes a backup of the rows of `view`. `kept` (table, key, value) returns the value to write, or `None` to skip the
-/// row. `configuration` is the membership at the view's log position.
+/// Writes a backup of the rows of `view`. The callback `kept(table, key, value)` returns the value to write, or `None`
+/// to skip the row. `configuration` is the membership at the view's log position.
 ///
 /// # Errors
 /// Fails if `out` cannot be written or rows cannot be read. The file is then incomplete, which is detected when it is

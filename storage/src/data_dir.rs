@@ -1,8 +1,8 @@
 //! The data directory before it is opened: its owner and its initialization.
 //!
-//! A data directory is initialized in three durable steps: first the mark, which identifies the node, then `wal/` and
-//! `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes or restarts the
-//! initialization. It only quarantines files that contain no data.
+//! A data directory is initialized in three durable steps: first the file `mark`, which identifies the node, then
+//! `wal/` and `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes or
+//! restarts the initialization. It only quarantines files that contain no data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -46,7 +46,8 @@ pub struct DataDir {
     pub(crate) paths: Paths,
     pub(crate) lock: Arc<DataDirLock>,
     pub(crate) faults: Faults,
-    /// `None` if the file is missing, or if it is corrupt and the mark can replace it.
+    /// Contents of the FORMAT file; `None` if it is missing, or if it is corrupt and can be recreated from the identity
+    /// in the file `mark`.
     pub(crate) format: Option<Format>,
     pub(crate) slots: Slots,
 }
@@ -136,7 +137,8 @@ impl DataDir {
     /// Returns the initialization stage of the directory.
     ///
     /// # Errors
-    /// [`OpenError::UnknownData`] if there is data, but neither a FORMAT file nor a mark.
+    /// [`OpenError::UnknownData`] if there is data, but neither of the files that identify the node (`FORMAT` and
+    /// `mark`).
     pub fn stage(&self) -> Result<InitStage, OpenError> {
         if self.format.is_some() {
             return Ok(InitStage::Formed);
@@ -254,7 +256,8 @@ impl DataDir {
         Ok(())
     }
 
-    /// Opens an initialized directory: runs all checks, performs crash recovery, and starts a new boot.
+    /// Opens an initialized directory: runs all checks, performs crash recovery, and increments the boot number
+    /// (restart counter).
     ///
     /// # Errors
     /// See [`OpenError`]; each message says what to do.
@@ -262,12 +265,12 @@ impl DataDir {
         open::open(self, options, OpenMode::Normal)
     }
 
-    /// Called when other nodes have seen a later boot of this node, with the number `seen`. The directory is then an
-    /// older copy, and is missing everything that was acknowledged after the copy was taken. Durably marks the node as
-    /// suspect, and ensures that the next startup gets an unused boot number.
+    /// Called when other nodes have seen a higher boot number (restart counter) of this node, `seen`. The directory is
+    /// then an older copy, and is missing everything that was acknowledged after it was copied. Durably marks the node
+    /// as suspect (possible data loss), and ensures that the next startup gets an unused boot number.
     ///
     /// # Errors
-    /// The directory has no readable mark, or the disk failed.
+    /// The file `mark` (node identity, vote and fsync position) is unreadable, or the disk failed.
     pub fn mark_old_copy(self, seen: Boot) -> Result<(), OpenError> {
         let Slots::Read { mark, sequence, .. } = self.slots else {
             return Err(OpenError::MarkLost {
@@ -285,7 +288,7 @@ impl DataDir {
         Ok(())
     }
 
-    /// The identity in the mark, or in the FORMAT file if there is no readable mark.
+    /// The node's identity from the file `mark`, or from the FORMAT file if that is unreadable.
     pub fn identity(&self) -> Option<(NodeId, Incarnation, Option<ClusterId>)> {
         match (self.slots, self.format) {
             (Slots::Read { mark, .. }, _) => Some((mark.node_id, mark.incarnation, mark.cluster_id)),
@@ -304,7 +307,8 @@ impl DataDir {
         }
     }
 
-    /// Creates the log. It always contains a hard state and a base, so if either is missing later, the log is corrupt.
+    /// Creates the log. It always contains a hard state and a compaction point, so if either is missing later, the log
+    /// is corrupt.
     fn create_wal(&self, beginning: &InitialContents) -> Result<(), StorageError> {
         let wal = Wal::open(&self.paths.wal(), &self.lock, false)?;
         let EntryId { term, index: commit } = beginning.last().id;

@@ -70,12 +70,12 @@ impl Paths {
         self.root.join("restoring")
     }
 
-    /// The mark file.
+    /// The file `mark`, which records the node's identity, vote and last fsynced log position.
     pub fn mark(&self) -> PathBuf {
         self.root.join("mark")
     }
 
-    /// Copy of the memberships in the log.
+    /// The file with a copy of the memberships in the log.
     pub fn members(&self) -> PathBuf {
         self.root.join("members")
     }
@@ -253,7 +253,7 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
 }
 
 /// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
-/// mark is unreadable.
+/// primary record, the file `mark`, is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Format {
     /// Format version of the data directory.
@@ -278,7 +278,7 @@ impl Format {
         format!("{body}crc32 {crc:08x}\n")
     }
 
-    /// Parses the text. The version is checked before anything else is interpreted.
+    /// Parses the file content. The version is checked before anything else is interpreted.
     pub fn parse(text: &str, path: &Path, folder: &Path) -> Result<Format, OpenError> {
         let damaged = |reason| OpenError::FormatDamaged {
             path: path.to_owned(),

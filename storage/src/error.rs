@@ -20,7 +20,7 @@ pub enum StorageError {
         .source.remedy()
     )]
     Wal {
-        /// `wal/`.
+        /// Path of the log directory, `wal/`.
         folder: PathBuf,
         /// Cause.
         #[source]
@@ -32,7 +32,7 @@ pub enum StorageError {
         .source.remedy()
     )]
     State {
-        /// `state/`.
+        /// Path of the state directory, `state/`.
         folder: PathBuf,
         /// Cause.
         #[source]
@@ -74,7 +74,7 @@ pub enum StorageError {
          lost; move the directory back, or start this node on an empty one and let it rejoin its cluster"
     )]
     FolderGone {
-        /// The previous path.
+        /// The path at which the data directory was opened.
         folder: PathBuf,
     },
     /// An earlier write or sync has failed, so all writes are rejected.
@@ -233,7 +233,7 @@ pub enum OpenError {
         /// The required stage.
         needed: &'static str,
     },
-    /// The directory contains data, but neither a FORMAT file nor a mark.
+    /// The directory contains data, but neither of the files that identify the node (`FORMAT` and `mark`).
     #[error(
         "{folder} contains data ({what}) but neither a FORMAT file nor a valid log checkpoint file (`mark`); nothing \
          was changed; if losing this data is acceptable, run `rnacos recover accept-loss`, otherwise restore the \
@@ -245,7 +245,8 @@ pub enum OpenError {
         /// Description of the data that was found.
         what: String,
     },
-    /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is complete.
+    /// The FORMAT file exists, but the file `mark` with the last fsynced log position is unreadable, and no other voter
+    /// could confirm that the log is complete.
     #[error(
         "the log checkpoint file (`mark`) in {folder} is missing or corrupt, so the last log entries may have been \
          lost; nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to continue with \
@@ -255,7 +256,7 @@ pub enum OpenError {
         /// The data directory.
         folder: PathBuf,
     },
-    /// The log and the mark contain different votes for the same term.
+    /// The two copies of the vote, in the log and in the file `mark`, differ for the same term.
     #[error(
         "{folder} contains two different votes for term {term} (for nodes {log} and {mark}): this node can no longer \
          be trusted as a member; remove it from its cluster, move the data directory away, and start the node with \
@@ -268,7 +269,7 @@ pub enum OpenError {
         term: Term,
         /// The vote in the log.
         log: NodeId,
-        /// The vote in the mark.
+        /// The vote in the file `mark`.
         mark: NodeId,
     },
     /// The only voter of a cluster has lost data, and no other node can restore it.
@@ -282,7 +283,7 @@ pub enum OpenError {
         folder: PathBuf,
         /// The evidence of data loss.
         reason: String,
-        /// The boot at which the node became suspect.
+        /// The boot number (restart counter) at which the possible data loss was detected.
         since: Boot,
     },
     /// The only voter of a cluster cannot use its log or its state, and no other node can restore them.
@@ -307,7 +308,7 @@ pub enum OpenError {
     /// The quarantine directory `aside/` contains nothing to restore under this name.
     #[error("{folder} contains no {what}; run `rnacos recover inspect` to list its contents")]
     NotAside {
-        /// `aside/`.
+        /// Path of the quarantine directory, `aside/`.
         folder: PathBuf,
         /// The name that was not found.
         what: String,

@@ -14,15 +14,15 @@ pub enum FailPoint {
     WalCommit,
     /// The batch is synced, but not reported yet.
     WalCommitted,
-    /// The mark is about to be written.
+    /// The file `mark` (vote and fsync position) is about to be written.
     MarkWrite,
-    /// The mark is written, but not synced.
+    /// The file `mark` (vote and fsync position) is written, but not synced.
     MarkSync,
-    /// The mark is synced.
+    /// The file `mark` (vote and fsync position) is synced.
     MarkSynced,
     /// Buffered state rows are about to be written to a table file.
     StateCommit,
-    /// The rows of a run are in table files that are not part of the state yet.
+    /// The rows of a sorted run are in table files that are not part of the state yet.
     StateWritten,
     /// The rows and their applied position are in a synced table file.
     StateStored,
@@ -36,11 +36,11 @@ pub enum FailPoint {
     SnapshotRename,
     /// The snapshot file has its final name, but the directory is not synced yet.
     SnapshotRenamed,
-    /// A batch of an installation is about to be written.
+    /// A batch of rows from a snapshot is about to be written to the state tables.
     InstallWrite,
     /// The state tables are marked as being replaced by a snapshot. Nothing else has changed yet.
     InstallBegun,
-    /// Some of the rows are replaced.
+    /// A snapshot installation has replaced some of the rows.
     InstallPart,
     /// All rows are replaced, and the applied position is updated.
     InstallDone,
@@ -52,7 +52,7 @@ pub enum FailPoint {
     JournalCut,
     /// The newest journal is about to be rewritten during startup.
     JournalWrittenAgain,
-    /// Initialization of a data directory: the mark exists.
+    /// Initialization of a data directory: the file `mark`, which identifies the node, exists.
     FormationMark,
     /// Initialization of a data directory: `wal/` exists.
     FormationWal,

@@ -40,12 +40,12 @@ pub enum Finding {
          a quorum until it has caught up with a leader"
     )]
     Suspect {
-        /// The boot at which this was detected.
+        /// The boot number (restart counter) at which the possible data loss was detected.
         since: Boot,
-        /// The reason.
+        /// The evidence of data loss.
         reason: String,
     },
-    /// One slot of the mark could not be read. The other one was used.
+    /// One of the two slots of the file `mark` (vote and fsync position) could not be read. The other one was used.
     #[error(
         "one of the two records in the log checkpoint file (`mark`) was unreadable (torn write); rewriting it"
     )]
@@ -73,17 +73,17 @@ pub enum Finding {
     /// The state tables were unusable and were quarantined.
     #[error("the state tables are unusable ({reason}); moved them to {moved}")]
     StateMoved {
-        /// The reason.
+        /// Why the state tables were unusable.
         reason: String,
-        /// Their new path.
+        /// The path of the quarantined tables.
         moved: PathBuf,
     },
     /// The log was unusable and was quarantined.
     #[error("the log is unusable ({reason}); moved it to {moved}")]
     LogMoved {
-        /// The reason.
+        /// Why the log was unusable.
         reason: String,
-        /// The new path.
+        /// The path of the quarantined log.
         moved: PathBuf,
     },
     /// Rows in a corrupt block of the state were discarded.

@@ -1,4 +1,5 @@
-//! Records of the keyspace `hard`: term, vote, commit index and boot number, and the base of the log.
+//! Records of the keyspace `hard`: term, vote, commit index and boot number (restart counter), and the compaction point
+//! of the log.
 //!
 //! They have a separate keyspace. In the keyspace of the log entries, they could be deleted together with the oldest
 //! entries, or prevent those from being deleted.
@@ -9,7 +10,7 @@ use raft::{Boot, Configuration, HardState, Index, LogBase, NodeId, Term};
 use crate::codec::FieldReader;
 use crate::log::log_base;
 
-/// Term, vote and commit index, and the boot that wrote them.
+/// Term, vote and commit index, and the boot number (restart counter) at which they were written.
 ///
 /// | offset | bytes | field |
 /// |---|---|---|
@@ -22,8 +23,8 @@ use crate::log::log_base;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HardStateRecord {
     pub(crate) hard_state: HardState,
-    /// Newest boot that has written this record. The boot number in the mark takes precedence. This one ensures that
-    /// boot numbers still increase after the mark was lost.
+    /// Boot number (restart counter) at the last write of this record. The number in the file `mark` takes precedence.
+    /// This copy ensures that boot numbers still increase if that file is lost.
     pub(crate) boot: Boot,
 }
 

@@ -68,7 +68,7 @@ impl Tables {
 struct SnapshotDiff<'a, T> {
     store: &'a Store,
     here: Rows,
-    /// A row read from `here` but not compared yet; `next_there` is the same for the snapshot.
+    /// A current row (from `here`) that was read but not compared yet; `next_there` is the same for the snapshot.
     next_here: Option<(Bytes, Bytes)>,
     there: T,
     next_there: Option<(Bytes, Bytes)>,
@@ -110,7 +110,7 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Snap
         let change = self.next_change().transpose();
         if change.is_none() {
             self.is_over = true;
-            // All rows are in table files, which are not part of the tables yet.
+            // All rows are in new table files, which are not part of the state yet.
             return self.store.fault(FailPoint::InstallPart).err().map(Err);
         }
         change

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `FORMAT` | format version, identity | written last when the directory is initialized |
 //! | `LOCK` | locked by the process that uses the directory | – |
-//! | `mark` | identity, boot, term, vote, end of the synced log, suspicion | synced on every write |
+//! | `mark` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
 //! | `members` | copy of the memberships in the log | replaced atomically, synced |
 //! | `wal/` | fjall: the log, term and vote, the base of the log | every batch synced |
 //! | `state/` | fjall: the tables of the state machine and their applied position | before the log is compacted |
@@ -12,7 +12,7 @@
 //! | `naming` | upper limit of the timestamps that the registry has used | replaced atomically, synced |
 //! | `instances` | the latest records that this node wrote to its registry | never synced, may be lost |
 //! | `ballast` | 4 MiB of reserved space, released in slices when the volume is full | never synced |
-//! | `starts` | latest boot of each member, to detect an older copy of a directory | replaced atomically |
+//! | `starts` | latest boot number of each member, to detect an older copy of a directory | replaced atomically |
 //! | `errand`, `errand.answer` | request from a local command, and its response | removed when read |
 //! | `restoring` | exists while a backup is being restored | until the restore has finished |
 //! | `wal.new`, `leftover-*` | temporary files of a startup in progress | removed when it finishes |
@@ -29,13 +29,15 @@
 //! [`raft::Recovered`] for the core.
 //!
 //! # Guarantees
-//! * After a [`Completion::Persisted`] the write is synced in the log. A term or vote is synced in the mark, too.
+//! * After a [`Completion::Persisted`] the write is synced in the log. A term or vote is synced in the file `mark`,
+//!   too.
 //! * After a crash or power cut, opening the directory recovers everything that was reported as complete, or reports
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
 //!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
 //!   corruption is always reported.
-//! * Known limitation: the log above the mark (at most one second or 8 MiB) may be corrupted on disk after it was
-//!   reported as complete. If that happens to the last batch, it is indistinguishable from a torn write.
+//! * Known limitation: the log above the fsync position recorded in `mark` (at most one second or 8 MiB) may be
+//!   corrupted on disk after it was reported as complete. If that happens to the last batch, it is indistinguishable
+//!   from a torn write.
 //! * Startup deletes no data. An OS error aborts it, and is never treated as corruption.
 //! * A write that fails because the volume is full is retried when there is free space. Any other failed write or sync
 //!   is fatal: the process performs no more writes.
@@ -152,7 +154,7 @@ pub struct StateLayout {
 
 /// An open data directory, split into one part for each owner. The directory stays locked until all parts are dropped.
 pub struct OpenedStorage {
-    /// ID, incarnation and boot of this node. The boot number is new and already durable.
+    /// ID, incarnation and boot number (restart counter) of this node. The boot number is new and already durable.
     pub identity: raft::Identity,
     /// The cluster to which the node belongs.
     pub cluster_id: ClusterId,

@@ -188,7 +188,8 @@ impl Wal {
         self.with(|open| open.db.persist(PersistMode::Buffer))
     }
 
-    /// Reads the hard state and base records, which every valid log contains; `None` if one is missing or corrupt.
+    /// Reads the hard state and the compaction point, which every valid log contains; `None` if one is missing or
+    /// corrupt.
     pub(crate) fn records(&self) -> Result<Option<(HardStateRecord, BaseRecord)>, StorageError> {
         self.with(|open| {
             let hard = open.hard.keyspace.get(HARD_KEY)?;
@@ -231,7 +232,7 @@ impl Wal {
         chain
     }
 
-    /// Deletes the tables that only contain entries before `first`. The base record must already be durable with
+    /// Deletes the tables that only contain entries before `first`. The compaction point must already be durable with
     /// `first`: deleted tables can reappear after a crash, and only that record shows that they are obsolete.
     ///
     /// Does nothing if the volume has no space for the new manifest.
@@ -388,7 +389,7 @@ impl LogReader {
     }
 }
 
-/// The base of a log that begins after this entry.
+/// The compaction point of a log that begins after this entry.
 pub(crate) fn base_of(entry: &Entry) -> LogBase {
     LogBase {
         id: entry.id,
@@ -396,7 +397,7 @@ pub(crate) fn base_of(entry: &Entry) -> LogBase {
     }
 }
 
-/// Creates a base from plain numbers.
+/// Creates a log base (compaction point) from plain numbers.
 pub(crate) fn log_base(index: u64, term: u64, checksum: u32) -> LogBase {
     LogBase {
         id: EntryId {

@@ -32,7 +32,7 @@ const MAGIC: &[u8; 8] = b"rnacosMK";
 const VERSION: u32 = 1;
 const CRC_OFFSET: usize = SLOT_BYTES - 4;
 
-/// Contents of the mark.
+/// The identity, vote and last fsynced log position of this node, as stored in the file `mark`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Mark {
     /// ID of the cluster; `None` if a joining node does not know it yet.
@@ -41,9 +41,10 @@ pub struct Mark {
     pub node_id: NodeId,
     /// The incarnation of the node.
     pub incarnation: Incarnation,
-    /// Number of the latest boot; 0 while the directory is being initialized.
+    /// The latest boot number (restart counter); 0 while the directory is being initialized.
     pub boot: Boot,
-    /// The boot at which this node became suspect, if it is.
+    /// Set if this node may have lost acknowledged entries: the boot number (restart counter) at which this was
+    /// detected.
     pub suspicion: Option<Boot>,
     /// Highest term seen.
     pub term: Term,
@@ -57,9 +58,9 @@ pub struct Mark {
     /// ([`crate::recover::force_single`]). Members of the previous cluster that connect to it receive instructions for
     /// rejoining.
     pub former_cluster_id: Option<ClusterId>,
-    /// Whether this node is suspect because its data directory is an older copy ([`crate::Folder::mark_old_copy`]). In
-    /// this case the other members have the missing entries, even members that the copy does not know. Only valid while
-    /// the node is suspect.
+    /// Whether this node is suspect (may have lost data) because its data directory is an older copy
+    /// (`DataDir::mark_old_copy`). In this case the other members have the missing entries, even members that are
+    /// unknown in the older directory. Only valid while the node is suspect.
     pub is_old_copy: bool,
 }
 
@@ -108,7 +109,7 @@ pub fn encode_slot(sequence: u64, mark: &Mark) -> [u8; SLOT_BYTES] {
     slot
 }
 
-/// Decodes a slot. Returns its sequence number and the mark.
+/// Decodes a slot. Returns its sequence number and its contents.
 ///
 /// # Errors
 /// A [`SlotError`] unless the slot was written completely.
@@ -168,7 +169,7 @@ pub enum Slots {
     Lost,
     /// At least one slot is readable.
     Read {
-        /// The mark in the newer readable slot.
+        /// The contents of the newer readable slot.
         mark: Mark,
         /// Sequence number of the slot.
         sequence: u64,
@@ -191,7 +192,7 @@ impl Slots {
         Ok(Slots::parse(&bytes))
     }
 
-    /// Parses the contents of a mark file.
+    /// Parses both slots from the contents of the file.
     pub fn parse(bytes: &[u8]) -> Slots {
         let slot = |n: usize| decode_slot(bytes.get(n * SLOT_STRIDE as usize..).unwrap_or_default());
         let read = |(sequence, mark), one_bad| Slots::Read {
@@ -207,7 +208,7 @@ impl Slots {
     }
 }
 
-/// The open mark file.
+/// The open file `mark`, which records the node's identity, vote and last fsynced log position.
 #[derive(Debug)]
 pub(crate) struct MarkFile {
     file: File,
@@ -267,7 +268,7 @@ impl MarkFile {
         })
     }
 
-    /// The newest mark.
+    /// The contents of the newest slot.
     pub(crate) fn mark(&self) -> &Mark {
         &self.mark
     }
@@ -294,8 +295,8 @@ impl MarkFile {
         self.faults.at(FailPoint::MarkSynced).map_err(error)
     }
 
-    /// Writes and syncs one slot after the other. Used for a suspicion, which must not be lost if one slot is corrupted
-    /// later, and to repair an unreadable slot.
+    /// Writes and syncs one slot after the other. Used to record possible data loss, which must not be forgotten if one
+    /// slot is corrupted later, and to repair an unreadable slot.
     pub(crate) fn write_both(&mut self, mark: Mark) -> Result<(), StorageError> {
         self.write(mark)?;
         self.write(mark)

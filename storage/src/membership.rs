@@ -47,7 +47,8 @@ pub(crate) fn store(
     dir::replace_file(path, &encode_file(memberships), faults)
 }
 
-/// Reads the file. Returns `None` if it is missing or corrupt, which is acceptable for a copy.
+/// Reads the file. Returns `None` if it is missing or corrupt, which is acceptable because it only duplicates data in
+/// the log.
 pub(crate) fn load(path: &Path) -> Result<Option<Memberships>, StorageError> {
     Ok(dir::read(path)?.and_then(|bytes| decode_file(&bytes)))
 }

@@ -70,7 +70,7 @@ pub struct WriterMetrics {
     pub bytes: AtomicU64,
     /// Number of entries per synced batch.
     pub batch_entries: Histogram<10>,
-    /// Number of synced writes of the mark.
+    /// Number of synced writes of the file `mark` (vote and fsync position).
     pub mark_writes: AtomicU64,
     /// Free bytes on the volume at the last check.
     pub free_bytes: AtomicU64,

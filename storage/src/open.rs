@@ -1,18 +1,20 @@
 //! Opens an initialized data directory: runs all checks before the node sends its first message, and performs crash
 //! recovery.
 //!
-//! The order matters. Nothing is truncated, moved or overwritten before the resulting suspicion is synced to the mark.
-//! Otherwise the directory would look healthy after a second crash, although data was lost.
+//! The order matters. Nothing is truncated, moved or overwritten before the possible data loss is recorded in the mark
+//! (the file with the node's identity, vote and fsync position) and synced. Otherwise the directory would look healthy
+//! after a second crash, although data was lost.
 //!
 //! 1. scan both databases and check the permissions, read-only; check identity, version and mark;
-//! 2. scan the journals of `wal/`, read-only; corruption makes the node suspect: *sync the mark*; then truncate, and
-//!    rewrite the rest of the newest journal, for the same reason as in step 6;
-//! 3. open the log and the state; walk the chain from its base, and compare it with the mark;
+//! 2. scan the journals of `wal/`, read-only; corruption makes the node suspect (possible data loss): *sync the mark
+//!    file*; then truncate, and rewrite the rest of the newest journal, for the same reason as in step 6;
+//! 3. open the log and the state; verify the checksum chain from the compaction point, and compare its end with the
+//!    recorded fsync position;
 //! 4. replace a corrupt state; finish an interrupted snapshot installation; the applied position must be in the log;
-//! 5. *sync the mark* if step 3 or 4 made the node suspect; a single node stops instead;
-//! 6. rewrite the entries above the mark, the term and the vote as one synced batch. After a failed sync, the page
-//!    cache may still show data that is not on disk;
-//! 7. *sync the mark*, both slots: the new boot, term and vote, and the end of the log.
+//! 5. *sync the mark file* if step 3 or 4 found possible data loss; a single node stops instead;
+//! 6. rewrite the entries above the recorded fsync position, the term and the vote as one synced batch. After a failed
+//!    sync, the page cache may still show data that is not on disk;
+//! 7. *sync the mark file*, both slots: the new boot number (restart counter), term and vote, and the end of the log.
 //!
 //! An OS error aborts startup at any step, and the next startup begins again with step 1.
 
@@ -49,9 +51,9 @@ const STARTUP_WRITE_BYTES: u64 = 64 << 10;
 /// The purpose for which the data directory is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OpenMode {
-    /// Server startup. Fails if the node is suspect and the only voter.
+    /// Server startup. Fails if the node may have lost data and is the only voter.
     Normal,
-    /// Recovery by an operator who has accepted the loss. The suspicion is cleared.
+    /// Recovery by an operator who has accepted the data loss. The suspect state is cleared.
     AcceptLoss,
 }
 
@@ -88,13 +90,13 @@ struct Opening {
     folder: DataDir,
     mode: OpenMode,
     mark_file: MarkFile,
-    /// The mark found in the directory.
+    /// The identity, vote and fsync position found in the directory.
     mark: Mark,
     boot: Boot,
     suspicion: Option<Boot>,
-    /// Reason for the suspicion, if it was raised during this startup.
+    /// The evidence of data loss, if it was found during this startup.
     reason: Option<String>,
-    /// The best known memberships: first those from the copy next to the log, later those of the log itself.
+    /// The best known memberships: first those from the file `members`, later those of the log itself.
     memberships: Memberships,
     one_slot_bad: bool,
     repairs_state: bool,
@@ -153,15 +155,15 @@ impl Opening {
         })
     }
 
-    /// Durably marks this node as suspect, before anything else is changed. An existing suspicion is renewed, because
-    /// data that a leader has restored since the earlier loss may have been lost again.
+    /// Durably marks this node as suspect (possible data loss), before anything else is changed. An existing suspect
+    /// state is renewed, because data that a leader has restored since the earlier loss may have been lost again.
     ///
-    /// If this node is the only voter, it stops without updating the mark. Each startup detects the loss again, until
+    /// If this node is the only voter, it stops without recording anything. Each startup detects the loss again, until
     /// the correct files are restored.
     fn mark_suspect(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
-        // After an old copy was used, the other members have the missing entries. This need not be true for any other
-        // loss.
+        // After a start from an older copy of the data directory, the other members have the missing entries. This need
+        // not be true for any other loss.
         self.mark.is_old_copy &= self.suspicion.is_some();
         self.suspicion = Some(since);
         self.findings.push(Finding::Suspect {
@@ -203,8 +205,8 @@ impl Opening {
         })
     }
 
-    /// Like [`Opening::fail_if_only_voter`], for corruption that every startup will detect again. The mark is left unchanged,
-    /// so that the node starts once the files are repaired.
+    /// Like [`Opening::fail_if_only_voter`], for corruption that every startup will detect again. No data loss is
+    /// recorded, so that the node starts once the files are repaired.
     fn fail_if_corrupt_only_voter(&self, reason: &str) -> Result<(), OpenError> {
         if self.mode == OpenMode::Normal && membership::is_only_voter(&self.memberships, self.mark.node_id) {
             let reason = reason.to_owned();
@@ -230,7 +232,8 @@ impl Opening {
         scan_database(&self.folder.paths, database)
     }
 
-    /// Steps 5 and 6.
+    /// Rewrites the end of the log, the term and the vote as one synced batch (steps 5 and 6 in the module
+    /// documentation).
     fn rewrite_log_tail(&mut self, mut log: Log) -> Result<(Log, HardState), OpenError> {
         let last = log.last().id.index;
         let hard_state = self.merge_votes(&log)?;
@@ -276,8 +279,8 @@ impl Opening {
         Ok((log, hard_state))
     }
 
-    /// Combines term and vote of the log and the mark: the higher term wins, and within the same term an existing vote
-    /// wins.
+    /// Combines the two copies of term and vote, in the log and in the file `mark`: the higher term wins, and within
+    /// the same term an existing vote wins.
     fn merge_votes(&self, log: &Log) -> Result<HardState, OpenError> {
         let (found, mark) = (log.hard.hard_state, self.mark);
         let (term, vote) = match found.term.cmp(&mark.term) {
@@ -313,7 +316,7 @@ impl Opening {
         })
     }
 
-    /// Step 7. Starts all parts.
+    /// Records the new boot number and starts all storage components (step 7 in the module documentation).
     fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<OpenedStorage, OpenError> {
         let memberships = self.store_memberships(&log)?;
         let last = log.last();
@@ -412,7 +415,7 @@ impl Opening {
         }
     }
 
-    /// Writes the memberships of the final log to their copy, and returns them.
+    /// Writes the memberships of the final log to the file `members`, and returns them.
     fn store_memberships(&self, log: &Log) -> Result<Memberships, OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         if !log.restart {
@@ -455,9 +458,9 @@ impl Opening {
     }
 }
 
-/// Loads the mark and opens its file. Without a readable mark, the node cannot know whether its log has lost its tail.
-/// It then gets a new mark with the identity from the FORMAT file, and becomes suspect. For the only voter, this
-/// requires the operator's confirmation.
+/// Loads and opens the file `mark`, which records the last fsynced log position. If it is unreadable, the node cannot
+/// know whether its log has lost its tail. The file is then recreated with the identity from the FORMAT file, and the
+/// node becomes suspect (possible data loss). For the only voter, this requires the operator's confirmation.
 fn find_mark(
     folder: &DataDir,
     mode: OpenMode,
@@ -498,10 +501,10 @@ fn find_mark(
     Ok((mark, file, false))
 }
 
-/// Returns a boot number that was never used, for a node that has lost its boot number. It must be higher than all
-/// earlier ones, because the state ignores operations of older boots. The Unix time in seconds satisfies this, as no
-/// node restarts once per second for long. It is taken from the modification time of the lock file, which was just
-/// written.
+/// Returns an unused boot number (restart counter) for a node that has lost its own. It must be higher than all earlier
+/// ones, because the state machine ignores operations with lower boot numbers. The Unix time in seconds satisfies this,
+/// as no node restarts once per second for long. It is taken from the modification time of the lock file, which was
+/// just written.
 fn unused_boot(folder: &DataDir) -> Result<Boot, OpenError> {
     let lock = folder.paths.lock();
     let written = std::fs::metadata(&lock).and_then(|metadata| metadata.modified());

@@ -55,16 +55,16 @@ pub struct RecoveryReport {
     pub findings: Vec<Finding>,
     /// Last entry of the log after the repair.
     pub last: EntryId,
-    /// Last entry that was synced before, according to the mark; `None` if the mark was lost.
+    /// Last entry that was recorded as fsynced before the repair; `None` if that record was lost.
     pub synced_before: Option<Index>,
     /// Last entry applied to the state tables after the repair.
     pub applied: Index,
-    /// Boot number used for the repair.
+    /// Boot number (restart counter) used for the repair.
     pub boot: Boot,
 }
 
-/// Accepts the loss of the missing data: truncates corrupt journals and clears the suspicion. Intended for the only
-/// node of a cluster, or for a member of a cluster with too few non-suspect nodes.
+/// Accepts the loss of the missing data: truncates corrupt journals and clears the suspect state. Intended for the only
+/// node of a cluster, or for a member of a cluster in which too many nodes may have lost data.
 ///
 /// If the only voter has a corrupt state table, the readable rows become a new state. Only rows of
 /// [`StateLayout::dispensable`] tables may be discarded.
@@ -91,8 +91,8 @@ pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recover
     Ok(report(&opened, synced_before))
 }
 
-/// Quarantines data whose owner is unknown because there is neither a FORMAT file nor a mark. This leaves an empty
-/// directory.
+/// Quarantines data whose owner is unknown because both files that identify the node (`FORMAT` and `mark`) are missing.
+/// This leaves an empty directory.
 fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenError> {
     let folder = DataDir::open(dir)?;
     if !matches!(folder.stage(), Err(OpenError::UnknownData { .. })) {
@@ -185,10 +185,10 @@ pub fn force_single(
     Ok(report)
 }
 
-/// Writes the new cluster ID to the mark first. After a crash at that point, the node no longer belongs to its old
-/// cluster, and the command must be repeated. If the membership were written first, the node could start as the only
-/// voter of the old cluster, whose other members may still be running. Then writes the log, the complete mark, and
-/// finally the FORMAT file.
+/// Writes the new cluster ID to the file `mark` first. After a crash at that point, the node no longer belongs to its
+/// old cluster, and the command must be repeated. If the membership were written first, the node could start as the
+/// only voter of the old cluster, whose other members may still be running. Then writes the log, the complete file
+/// `mark`, and finally the FORMAT file.
 fn write_forced(
     paths: &Paths,
     opened: OpenedStorage,

@@ -262,7 +262,8 @@ impl Snapshots {
         Ok(Some(file))
     }
 
-    /// Deletes the snapshot if it is older than the log base `base`. Neither a peer nor a restart can use it then.
+    /// Deletes the snapshot if it is older than the log's compaction point `base`. Neither a peer nor a restart can use
+    /// it then.
     pub(crate) fn remove_before(&self, base: Index) {
         self.remove_if(|latest| latest.last.index < base);
     }

@@ -54,7 +54,7 @@ pub(crate) struct DiskBudget {
     probe: SpaceProbe,
     reserve_bytes: Option<u64>,
     merges: Mutex<MergeReservations>,
-    /// Whether the level is not `Ample`. Merges then run to free space, and not only to keep reads fast.
+    /// Whether free space is below the reserve. Merges then run to free space, and not only to keep reads fast.
     is_short: AtomicBool,
     /// Free bytes at the last check; 0 before the first one.
     free_bytes: AtomicU64,
@@ -75,7 +75,7 @@ struct RunningMerge {
     cost_bytes: u64,
     /// Free bytes at its start.
     free_bytes: u64,
-    /// Bytes written by the log and by new runs since then.
+    /// Bytes written by the log and by new sorted runs since the merge started.
     others_bytes: u64,
 }
 

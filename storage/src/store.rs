@@ -74,10 +74,10 @@ const THROTTLED_BYTES_PER_S: f64 = 4e6;
 /// written to disk.
 const LOW_SPACE_FACTOR: usize = 32;
 
-/// Number of runs at which the next one waits if they cannot be merged. It leaves a margin to [`RUNS_LISTED_MAX`].
+/// Number of unmergeable sorted runs at which the next flush waits. It leaves a margin to [`RUNS_LISTED_MAX`].
 const RUNS_STUCK_MAX: usize = 200;
 
-/// Number of additional runs that may be stored if their deletions make the merge fit.
+/// Number of additional sorted runs that may be stored if their deletions make the merge fit on the disk.
 const RUNS_FREEING_MAX: usize = 40;
 
 /// Number of keys of a run that are sampled to estimate the size of the rows that it overwrites: under load, and
@@ -124,7 +124,7 @@ struct BufferState {
     /// The applied position, including the buffered rows.
     applied: LogBase,
     gathering: Arc<WriteBuffer>,
-    /// Fill level of `gathering` ([`WriteBuffer::put`]).
+    /// Fill level of the active write buffer ([`WriteBuffer::put`]).
     gathered_bytes: usize,
     /// The sealed write buffer that is being flushed, with its applied position.
     storing: Option<(Arc<WriteBuffer>, LogBase)>,
@@ -145,7 +145,7 @@ struct BufferState {
     has_merge_work: bool,
     /// Set if there is not enough disk space for the next merge.
     stuck: Option<BlockedMerge>,
-    /// The newest measurement while space was low.
+    /// The latest size of the live rows, measured while disk space was low.
     live: Option<LiveRowsSize>,
     /// Lowest number of the tables that a failed run or merge may have left behind.
     unfinished_from: Option<u64>,

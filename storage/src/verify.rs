@@ -28,7 +28,7 @@ const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// After each chunk, the thread pauses for this multiple of the time that the chunk took.
 const PAUSE_FACTOR: u32 = 32;
 
-/// Time after which a finding is checked again. A merge may have replaced the file while it was being read.
+/// Delay after which detected corruption is checked again. A merge may have replaced the file while it was being read.
 const RECHECK_AFTER: Duration = Duration::from_millis(100);
 
 /// Result of the latest verification pass.

@@ -1,9 +1,9 @@
 //! An increasing number that is reserved in advance, so that a restarted process continues above all numbers used
 //! before.
 //!
-//! Naming issues thousands of timestamps per second from memory. The disk only stores a *high-water mark* above all of
-//! them. It is raised before the timestamps reach it, and so rarely that nothing has to wait for it. The file is
-//! replaced atomically. If it is corrupt, the owner gets an error and has to rely on the wall clock alone.
+//! The service registry issues thousands of timestamps per second from memory. The disk only stores a *high-water mark*
+//! above all of them. It is raised before the timestamps reach it, and so rarely that nothing has to wait for it. The
+//! file is replaced atomically. If it is corrupt, the registry gets an error and has to rely on the wall clock alone.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,10 +26,10 @@ const LEGACY_WATERMARK_BYTES: usize = 9;
 pub struct Watermark {
     /// Upper limit of the numbers used so far.
     pub reserved: u64,
-    /// Whether the owner had data that clients will send again after a restart.
+    /// Whether the service registry had data that clients will send again after a restart.
     pub in_use: bool,
-    /// Milliseconds by which the owner's other clock, for which no numbers are reserved, was ahead of the wall clock. 0
-    /// in files of earlier versions.
+    /// Milliseconds by which the service registry's second logical clock, for which no numbers are reserved, was ahead
+    /// of the wall clock. 0 in files of earlier versions.
     pub ahead_ms: u64,
 }
 

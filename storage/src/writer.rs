@@ -1,4 +1,4 @@
-//! The log writer: the only thread that writes `wal/`, the mark and received snapshots.
+//! The log writer: the only thread that writes `wal/`, the file `mark` and received snapshots.
 //!
 //! The *mark* is a small file outside the log. It records up to which entry the log must exist, and duplicates the term
 //! and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes and
@@ -10,17 +10,17 @@
 //!
 //! Steps of an iteration, each durable before the next starts:
 //! 1. Snapshot chunks are written as they arrive.
-//! 2. If the batch removes entries at the end of the log, at or below the mark, the mark is lowered. Otherwise a crash
-//!    after step 3 would make a healthy node look as if it had lost entries.
+//! 2. If the batch removes entries at the end of the log, at or below the fsync position recorded in the mark, that
+//!    position is lowered. Otherwise a crash after step 3 would make a healthy node look as if it had lost entries.
 //! 3. The batch is committed.
-//! 4. If the term or the vote has changed, or the node becomes suspect or healthy, the mark is written. A vote must be
-//!    in the log and in the mark before it is sent: if one of them is corrupted later, the other prevents a second vote
-//!    in the same term.
+//! 4. If the term, the vote or the suspect state (possible data loss) has changed, the file `mark` is written. A vote
+//!    must be in the log and in that file before it is sent: if one of them is corrupted later, the other prevents a
+//!    second vote in the same term.
 //! 5. The writes are reported as complete, and the messages that depend on them may be sent.
 //!
-//! Between iterations, the mark advances with the log: every 8 MiB or every second during writes, and to the exact end
-//! after a short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete
-//! old journals and tables.
+//! Between iterations, the recorded fsync position advances with the log: every 8 MiB or every second during writes,
+//! and to the exact end after a short pause. After a longer pause the memtables are flushed. That frees their memory,
+//! and lets fjall delete old journals and tables.
 //!
 //! A write that fails because the volume is full is retried when there is free space (`writer/disk_full.rs`). After any
 //! other failed write or sync, no more writes are performed or completed.
@@ -66,13 +66,13 @@ const BATCH_BYTES_MAX: usize = 16 << 20;
 /// Maximum number of writes ([`Persist`]) in one batch.
 const BATCH_PERSISTS_MAX: usize = 4_096;
 
-/// Number of log bytes after which the mark is raised.
+/// Number of log bytes after which the recorded fsync position is advanced.
 const MARK_LAG_BYTES: u64 = 8 << 20;
 
-/// Time after which the mark is raised if there were writes.
+/// Time after which the recorded fsync position is advanced if there were writes.
 const MARK_LAG: Duration = Duration::from_secs(1);
 
-/// Time without writes after which the mark is raised to the exact end of the log.
+/// Time without writes after which the recorded fsync position is advanced to the exact end of the log.
 const MARK_IDLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
@@ -158,9 +158,9 @@ pub(crate) struct WriterState {
     pub(crate) hard: HardState,
     /// The entry after which the log starts.
     pub(crate) base: LogBase,
-    /// The last durable entry, or the base if the log is empty.
+    /// The last durable entry, or the compaction point if the log is empty.
     pub(crate) last: LogBase,
-    /// The membership in effect at the base, and every later one in the log.
+    /// The membership in effect at the compaction point, and every later one in the log.
     pub(crate) memberships: Memberships,
     /// First index of the log, shared with the readers.
     pub(crate) first: Arc<AtomicU64>,
@@ -209,7 +209,7 @@ impl LogWriter {
 }
 
 /// Submits writes to the log writer. Dropping the handle, or calling [`WriterHandle::close`], waits until the thread
-/// has completed the queued writes, raised the mark to the exact end of the log, and exited.
+/// has completed the queued writes, recorded the exact end of the log as its fsync position, and exited.
 pub struct WriterHandle {
     submit: Option<Sender<Persist>>,
     /// Set on shutdown to interrupt a wait for disk space.
@@ -233,7 +233,7 @@ impl WriterHandle {
         self.metrics.clone()
     }
 
-    /// Completes the queued writes, raises the mark and stops the thread.
+    /// Completes the queued writes, records the final fsync position and stops the thread.
     pub fn close(mut self) {
         self.finish();
     }
@@ -290,9 +290,9 @@ struct Writer<'a> {
     _verifying: VerifierThread,
     receiving: Option<snapshot::SnapshotReceiver>,
     cleaner: Cleaner,
-    /// Bytes written since the mark was last raised.
+    /// Bytes written since the fsync position was last recorded.
     unmarked_bytes: u64,
-    /// When the mark was last at the end of the log.
+    /// When the recorded fsync position was last at the end of the log.
     marked_at: Instant,
     /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
     commit: Index,
@@ -370,8 +370,8 @@ impl<'a> Writer<'a> {
     ) -> Result<(), StorageError> {
         (self.busy_at, self.is_resting) = (Instant::now(), false);
         if self.is_marked() {
-            // Measure the mark's lag from the first write after it was raised, not from the start of the preceding idle
-            // period.
+            // Measure the lag of the recorded fsync position from the first write after its last update, not from the
+            // start of the preceding idle period.
             self.marked_at = Instant::now();
         }
         if self.measured_at.elapsed() >= SPACE_MEASURE_INTERVAL {
@@ -436,7 +436,8 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Steps 2 to 4 of an iteration.
+    /// Commits a batch, and updates the file `mark` before and after it as needed (steps 2 to 4 in the module
+    /// documentation).
     fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
         if let Some(lower) = self.lower_mark(&fold)? {
             self.write_mark(lower)?;
@@ -513,7 +514,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// The mark to be written before this batch, if the batch removes entries at or below the current mark.
+    /// The lower fsync position to record before this batch, if the batch removes entries at or below the recorded one.
     fn lower_mark(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
         let mark = *self.state.mark.mark();
         if let Some(snapshot) = fold.reset_to {
@@ -529,13 +530,13 @@ impl<'a> Writer<'a> {
         let stays = removed_from.prev();
         let synced = match self.state.wal.entry(stays)? {
             Some(entry) if stays > self.state.base.id.index => base_of(&entry),
-            // The remaining log has no entry at that index. It begins at its base, which is durable.
+            // The remaining log has no entry at that index. It begins at its compaction point, which is durable.
             _ => self.state.base,
         };
         Ok(Some(Mark { synced, ..mark }))
     }
 
-    /// The mark for the current end of the log.
+    /// The contents for the file `mark`, with the current end of the log as the fsync position.
     fn mark_at_end(&self) -> Mark {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
         Mark {

@@ -14,7 +14,7 @@ use crate::support::{
 };
 
 /// One of three members, with three synced batches of four entries, as used to measure fjall's behaviour under
-/// corruption. The last entries are above the mark if `marked` is false.
+/// corruption. The last entries are above the recorded fsync position if `marked` is false.
 struct Sample {
     dir: tempfile::TempDir,
     /// Start offsets of the batches of this run, followed by the end offset.
@@ -49,7 +49,7 @@ fn sample(ids: &[u64], marked: bool) -> Sample {
             journal,
         };
     }
-    // Simulate a crash now, while the mark is still where startup left it.
+    // Simulate a crash now, while the recorded fsync position is still where startup left it.
     copy_directory(dir.path(), copy.path());
     node.close();
     let journal = newest_journal(&copy.path().join("wal"))
@@ -116,7 +116,7 @@ fn outcome(dir: &Path) -> Outcome {
     Outcome::Whole
 }
 
-/// Every kind of corruption of a journal in `wal/`, below the mark.
+/// Every kind of corruption of a journal in `wal/`, below the recorded fsync position.
 #[test]
 fn every_kind_of_journal_corruption_raises_suspicion() {
     let sample = sample(&[1, 2, 3], true);
@@ -179,8 +179,8 @@ fn every_kind_of_journal_corruption_raises_suspicion() {
     }
 }
 
-/// The last batch is acknowledged but above the mark. It proves that the earlier batches were synced, but corruption
-/// within it looks like a write that was never acknowledged. This is the known limitation.
+/// The last batch is acknowledged but above the recorded fsync position. It proves that the earlier batches were
+/// synced, but corruption within it looks like a write that was never acknowledged. This is the known limitation.
 #[test]
 fn torn_tail_above_mark_is_truncated_and_only_last_batch_is_ambiguous() {
     let sample = sample(&[1, 2, 3], false);
@@ -213,7 +213,8 @@ fn torn_tail_above_mark_is_truncated_and_only_last_batch_is_ambiguous() {
 }
 
 /// A sequence number that jumps ahead makes every later batch look out of order. They are still intact, and prove that
-/// the preceding data was synced. So an acknowledged batch above the mark must not be mistaken for a torn write.
+/// the preceding data was synced. So an acknowledged batch above the recorded fsync position must not be mistaken for a
+/// torn write.
 #[test]
 fn corrupt_sequence_number_above_mark_is_not_torn_tail() {
     let sample = sample(&[1, 2, 3], false);
@@ -323,7 +324,8 @@ fn suspicion_survives_restarts_until_cleared() {
     let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
     assert_eq!(since, Some(Boot(2)));
-    // After a refill by a leader and two restarts, the node is still suspect, with the same suspicion number.
+    // After a leader has resent the lost entries and after two restarts, the node is still suspect (possible data
+    // loss), with the same boot number in its suspect state.
     let mut node = Node::open(dir.path());
     node.append(1, &[b"refilled", b"refilled", b"refilled", b"refilled"])
         .unwrap();
@@ -340,7 +342,8 @@ fn suspicion_survives_restarts_until_cleared() {
     assert_eq!(node.recovered.suspicion, None);
 }
 
-/// The core can detect a loss that the storage cannot. It then marks this boot as suspect.
+/// The Raft core can detect data loss that the storage cannot. It then marks the node as suspect from this process
+/// start on.
 #[test]
 fn suspicion_raised_by_core_is_persisted() {
     let sample = sample(&[1, 2, 3], true);
@@ -363,8 +366,8 @@ fn suspicion_raised_by_core_is_persisted() {
     assert_eq!(open(sample.dir.path()).unwrap().recovered.suspicion, None);
 }
 
-/// A suspect node that loses more data must be refilled again. The suspicion gets a new number, so that a leader that
-/// was about to clear the old one starts over.
+/// A suspect node (one with possible data loss) that loses more data must catch up again. Its suspect state gets a new
+/// boot number, so that a leader that was about to clear the old state starts over.
 #[test]
 fn additional_loss_renews_suspicion() {
     let sample = sample(&[1, 2, 3], true);
@@ -380,7 +383,7 @@ fn additional_loss_renews_suspicion() {
     assert_eq!(opened.recovered.suspicion, Some(Boot(3)), "{:?}", opened.findings);
     assert_eq!(opened.identity.boot, Boot(3));
     drop(opened);
-    // Without additional loss, the suspicion number stays the same.
+    // Without additional loss, the boot number in the suspect state stays the same.
     assert_eq!(open(dir.path()).unwrap().recovered.suspicion, Some(Boot(3)));
 }
 
@@ -530,7 +533,8 @@ fn force_single_records_former_cluster() {
 
 #[test]
 fn old_copy_is_suspect_and_gets_unused_boot_number() {
-    // A copy from before other members joined is also refilled by them, so it is not treated as a single node.
+    // A data directory copied before other members joined is also restored by them, so it is not treated as a single
+    // node.
     for members in [&[1][..], &[1, 2, 3]] {
         let dir = temp_dir();
         init_data_dir(dir.path(), members);
@@ -674,7 +678,7 @@ fn conflicting_votes_in_one_term_are_rejected() {
     node.vote(4, 2).unwrap();
     copy_directory(dir.path(), copy.path());
     node.close();
-    // Use the mark from a different history of the same node.
+    // Use the file `mark`, with its vote, from a different history of the same node.
     let slots = Slots::read(&copy.path().join("mark")).unwrap();
     let Slots::Read {
         mut mark, sequence, ..

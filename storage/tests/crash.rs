@@ -2,7 +2,7 @@
 //!
 //! A hook copies the data directory at each failpoint, which yields the image that a process crash would leave. For a
 //! power cut, the bytes of the batch in progress are truncated, zeroed by sector, or persisted out of order. Every
-//! image must open without suspicion and contain everything that was acknowledged.
+//! image must open without suspected data loss and contain everything that was acknowledged.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -127,7 +127,7 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     }
     node.vote(2, 3).unwrap();
     camera.update_acknowledged(|promise| promise.vote = (2, Some(3)));
-    // Let the mark reach the end of the log, so that the truncation goes below it (R44).
+    // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (R44).
     camera.update_acknowledged(|promise| promise.truncating_from = Some(3));
     let truncate_from = Some(node.truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);
@@ -314,7 +314,7 @@ fn failed_write_is_fatal_and_stops_completions() {
     for point in points {
         let dir = temp_dir();
         init_data_dir(dir.path(), &[1]);
-        // Opening also passes the mark's failpoints, so the fault is armed only afterwards.
+        // Opening also passes the failpoints of the file `mark`, so the fault is armed only afterwards.
         let visits = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         let counter = visits.clone();
         let armed = Arc::new(std::sync::atomic::AtomicBool::new(false));
@@ -404,7 +404,7 @@ fn entries_above_mark_are_rewritten_before_sending() {
     let mut node = Node::open_with(dir.path(), camera.faults());
     node.append(1, &[b"above the mark"]).unwrap();
     node.close();
-    // The image just after the commit, when the entry is above the mark.
+    // The image just after the commit, when the entry is above the recorded fsync position.
     let images = camera.images.lock().unwrap();
     let image = images
         .iter()
@@ -466,7 +466,7 @@ fn vote_is_in_log_and_mark_before_sending() {
         panic!("no mark");
     };
     assert_eq!((mark.term, mark.vote), (Term(7), Some(NodeId(2))));
-    // The log still has the vote when the mark is one write behind, and vice versa.
+    // The vote is stored twice: the log still has it when the file `mark` is one write behind, and vice versa.
     for image in camera
         .images
         .lock()

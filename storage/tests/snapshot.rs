@@ -160,7 +160,7 @@ fn install_started_by_earlier_version_is_finished() {
     }
 }
 
-/// The mark is beyond the snapshot, so it must be lowered to the snapshot first.
+/// The recorded fsync position is beyond the snapshot, so it must be lowered to the snapshot first.
 #[test]
 fn install_discarding_entries_up_to_mark_raises_no_suspicion() {
     install_with_crashes(ROWS + 10);

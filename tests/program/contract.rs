@@ -72,7 +72,7 @@ fn released_name(command: &str) -> &str {
 /// Commands that print no data.
 const WITHOUT_JSON: &[&str] = &["completions", "man"];
 
-/// What a failure prints with `--json`, where version 0.4 printed nothing.
+/// The output of a failed command with `--json`, where version 0.4 printed nothing.
 const FAILURE: &str = "1 json .done:bool .message:string";
 
 fn parse(recorded: &str) -> BTreeMap<&str, &str> {

@@ -303,7 +303,7 @@ async fn backups_contain_declared_kinds() {
                 kind => kind,
             });
         }
-        // The site has no locks, and does not sync with another registry.
+        // The test server has no locks, and does not sync with another registry.
         for &kind in StoredKind::ALL
             .iter()
             .filter(|kind| ![StoredKind::Lock, StoredKind::Follow].contains(kind))

@@ -1,4 +1,4 @@
-//! Every command that changes configs supports every publish route: dry run, proposal, scheduled and emergency.
+//! Every command that changes configs supports every publish mode: dry run, proposal, scheduled and emergency.
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};

@@ -179,7 +179,10 @@ fn recorded_operation(route: &Route, exchanges: &[Exchange]) -> Value {
     });
     let mut responses: serde_json::Map<String, Value> = responses.collect();
     if responses.is_empty() {
-        responses.insert("default".to_owned(), json!({"description": "See docs/api.md."}));
+        responses.insert(
+            "default".to_owned(),
+            json!({"description": "See docs/reference/http-api.md."}),
+        );
     }
     let area = route
         .path

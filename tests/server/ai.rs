@@ -136,7 +136,7 @@ async fn operators_manage_mcp_servers_over_http() {
     })
     .await;
 
-    // As a gateway does: find the summaries, then read the version.
+    // Read the server as a gateway does: find the summaries, then read the version.
     let configs = "/nacos/v1/cs/configs";
     let search = form(&[
         ("search", "blur"),

@@ -1,4 +1,5 @@
-//! AI registry changes through each publish route, and what unauthorized users can learn about the registry.
+//! AI registry changes in each publish mode (dry run, proposal, scheduled, emergency), and what unauthorized users can
+//! learn about the registry.
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};

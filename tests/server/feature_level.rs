@@ -23,7 +23,7 @@ fn version(feature_level: u32) -> Tuning {
     }
 }
 
-/// Waits until the metrics of every node report this feature level.
+/// Reads the feature level from the metrics of a node.
 async fn level(http: SocketAddr) -> u32 {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     let request = "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";

@@ -210,7 +210,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     })
     .await;
 
-    // The application migrates back. Nacos lists it twice until the copy is deleted.
+    // The application migrates back. Nacos lists it twice until the synced instance is deleted.
     nacos.connect("shop", "10.0.0.1", 1);
     until("the copy is deleted", async || {
         request(&door, "PUT", beat).await;

@@ -128,7 +128,7 @@ async fn service_names_are_paginated_and_filtered_by_group() {
     let beyond = client.ask(&list(9, 10)).await;
     assert_eq!(beyond.body["serviceNames"], json!([]));
     assert_eq!(beyond.body["count"], json!(4));
-    // The same as over HTTP.
+    // Page 0 is treated as the first page, as over HTTP.
     assert_eq!(client.ask(&list(0, 10)).await.body, all.body);
     let wrong = client.ask(&list(1, 0)).await;
     assert_eq!(

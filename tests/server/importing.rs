@@ -105,7 +105,8 @@ async fn console_imports_from_another_registry() {
     );
     assert_eq!(content(&door, shop).await.as_deref(), Some("size: 1"));
 
-    // What is equal is only counted. A local change stays, unless the sync base is ignored.
+    // Identical items are only counted. A local change stays, unless the sync base (the state at the last import) is
+    // ignored.
     publish(&door, shop, "size: 9").await;
     let again = import(&door, &from).await;
     assert_eq!(

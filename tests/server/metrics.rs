@@ -37,7 +37,7 @@ async fn publish(http: SocketAddr, number: u32) {
     assert!(answer.ends_with("true"), "{answer}");
 }
 
-/// Value of the line that begins with this text.
+/// Returns the value of the metric line that begins with `name`.
 fn value(page: &str, name: &str) -> f64 {
     let line = page
         .lines()
@@ -89,7 +89,7 @@ async fn cluster_metrics_cover_every_queue_cursor_and_peer() {
     cluster.stop().await;
 }
 
-/// According to the leader's metrics, every follower has synced the whole log.
+/// Waits until, according to the leader's metrics, every follower has synced the whole log.
 async fn is_caught_up(cluster: &Cluster, leader: u64) {
     let position = usize::try_from(leader - 1).expect("small");
     let http = cluster.http()[position];

@@ -545,7 +545,7 @@ async fn interactive_searches_are_case_insensitive() {
             "/nacos/v3/admin/ns/service/list?serviceNameParam=shop&ignoreCase=true",
             1,
         ),
-        // As in Nacos.
+        // Without `ignoreCase`, the search is case-sensitive, as in Nacos.
         ("/nacos/v3/admin/ns/service/list?serviceNameParam=shop", 0),
         ("/nacos/v3/admin/cs/config/list?search=blur&dataId=gateway*", 0),
     ] {

@@ -399,7 +399,7 @@ async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     add(&door, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
     publish(&door, "a", "1").await;
     let first = receiver.message(|_| true).await;
-    // "ci:hidden#"
+    // The expected value is "ci:hidden#" in Base64.
     assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Gone;
     let second = receiver.message(|one| one.mood == ReceiverBehavior::Gone).await;

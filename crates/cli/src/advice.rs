@@ -31,7 +31,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
     }
     let text = strip_error_codes(&text);
     let advice = match error {
-        // Other credentials do not help: the change itself requires approvals.
+        // Different credentials would not help, because the change requires approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
         ClientError::NotAllowed(_) if has("no administrator") => {
             "; on a node's host, commands without --url do not require a login"
@@ -71,7 +71,7 @@ fn strip_error_codes(text: &str) -> String {
     text.replace("Code: 403, Message: ", "")
 }
 
-/// Replaces the server's advice to propose a change. For commands that have no `--propose`.
+/// Replaces the server's hint to propose a change with `advice`. Used by commands that have no `--propose` flag.
 pub(crate) fn replace_propose_hint(failure: Failure, advice: &str) -> Failure {
     match failure {
         Failure::Client(ClientError::NotAllowed(why)) if why.contains("others must approve") => {

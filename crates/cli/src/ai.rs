@@ -125,8 +125,8 @@ async fn list(kind: Kind, pattern: &str, place: &NamespaceTarget, settings: &Set
     ))
 }
 
-/// Returns the version served to clients that do not specify one; `None` if there is none, or if the user has only
-/// write permission.
+/// Returns the version served to clients that do not specify one; `None` if there is no such version, or if the user
+/// has only write permission.
 async fn latest(
     context: &mut Context,
     kind: Kind,

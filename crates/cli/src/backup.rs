@@ -243,7 +243,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     Ok(Output::done(command.server.json, report))
 }
 
-/// Tells users and applications what to do after restoring a backup without secrets.
+/// Returns a hint about what users and applications must do after a backup without secrets is restored.
 fn credentials_hint(with_secrets: Option<bool>, has_own_secret: bool) -> &'static str {
     match (with_secrets, has_own_secret) {
         (Some(true), _) | (None, true) => "",

@@ -12,9 +12,9 @@ use domain::model::date_time;
 use engine::clock;
 use engine::settings::Settings;
 
-/// The audit log, which only administrators may read.
+/// API path of the audit log, which only administrators may read.
 const AUDIT: &str = "/v3/console/rnacos/audit";
-/// The subset of the audit log that the user has permission to read.
+/// API path of the part of the audit log that the user has permission to read.
 const ACTIVITY: &str = "/v3/console/rnacos/activity";
 
 /// Shows who changed what.
@@ -43,7 +43,8 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         if let Some(Value::Array(rows)) = page.get_mut("items").map(Value::take) {
             items.extend(rows);
         }
-        // A page may contain fewer rows than requested, so this continues up to the maximum.
+        // A page may contain fewer rows than requested, so more pages are read until the maximum number of rows is
+        // reached.
         match page.get("next").and_then(Value::as_u64) {
             Some(next) if items.len() <= command.limit => below = next.to_string(),
             _ => break,

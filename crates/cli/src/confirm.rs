@@ -10,7 +10,8 @@ use engine::terminal::print_error;
 pub(crate) enum Confirmer {
     /// Only a user at a terminal. Standard input may be a file that was piped into the command for another purpose.
     Terminal,
-    /// Also a script that writes `yes` to standard input. For changes that lose data: `y` is not enough.
+    /// A user at a terminal, or a script that writes `yes` to standard input. Used for changes that lose data, so `y`
+    /// is not accepted.
     Anyone,
 }
 

@@ -59,7 +59,7 @@ pub(crate) type Flags = BTreeMap<String, String>;
 /// Adds the defaults to the flags of the command line.
 ///
 /// # Errors
-/// A flag contradicts the purpose of the command.
+/// A flag conflicts with the purpose of `rnacos dev`.
 pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
     // An empty value would select the default of a normal server.
     flags.retain(|_, value| !value.trim().is_empty());

@@ -135,7 +135,7 @@ async fn export_to_registry(
     prunes: bool,
     settings: &Settings,
 ) -> CommandResult {
-    // Pruning from a stale node would delete its missing configs on the target.
+    // With `--prune`, reading from a stale node would delete the configs that this node is missing from the target.
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
     let mut client = Client::new(

@@ -311,7 +311,8 @@ fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
     for left in list("leftOut") {
         lines.push(("excluded from sync", one_line(left.as_str().unwrap_or_default())));
     }
-    // Without a sync base, it is only known that the two sides differed at the start.
+    // Without a sync base (the state at the last sync), it is only known that the two registries differed when the sync
+    // started.
     let conflict = match status["hasBase"] == false {
         true => "conflict (initially different, or changed on both sides)",
         false => "conflict (changed on both sides)",

@@ -48,8 +48,8 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
-        // A zip file is often a copy for another environment, so its configs are not recorded as the sync base of a
-        // registry.
+        // A zip file is often an export for another environment, so its configs are not recorded as the sync base (the
+        // last synced state) of a registry.
         source: if matches!(origin, Origin::Zip { .. }) {
             String::new()
         } else {
@@ -121,13 +121,13 @@ fn source_and_options(command: ImportCommand) -> Result<(Origin, MigrationOption
 struct Import {
     client: Client,
     message: String,
-    /// The address under which the server records the sync base; empty for none.
+    /// The address under which the server records the sync base (the last synced state); empty to record none.
     source: String,
     ignores_base: bool,
     /// Whether the server has recorded the sync base.
     stores_base: bool,
     wanted: ImportFilter,
-    /// Notice topics that the server's settings already satisfy.
+    /// Topics of import notices that do not apply, because the server's settings already satisfy them.
     met: Vec<Topic>,
 }
 

@@ -106,7 +106,7 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
     Ok(Output::done(context.json, done))
 }
 
-/// Route for the rules of a namespace.
+/// API path for the approval rules of a namespace.
 const APPROVALS: &str = "/v3/console/rnacos/approvals";
 
 async fn approvals(mut context: Context, id: &str) -> CommandResult {

@@ -92,12 +92,13 @@ impl Output {
         output.with_note(rows.is_empty().then(|| "no entries found".to_owned()))
     }
 
-    /// Sets the line for standard error.
+    /// Sets the explanatory message that is printed to standard error.
     pub(crate) fn with_note(self, note: Option<String>) -> Output {
         Output { note, ..self }
     }
 
-    /// The result of removing something that is already gone: success with a warning, unless it must exist.
+    /// The result of removing an object that does not exist: success with a warning, or an error if `must_exist` is
+    /// set.
     pub(crate) fn already_gone(json: bool, must_exist: bool, why: String) -> CommandResult {
         if must_exist {
             return Err(Failure::NotDone(why));

@@ -20,7 +20,7 @@ fn profile_dir() -> Option<PathBuf> {
     base.map(|base| base.join("rnacos"))
 }
 
-/// The user's editor: `$VISUAL`, `$DEFAULT_EDITOR` or the system default.
+/// The user's editor: `$VISUAL`, `$EDITOR` or the system default.
 pub(crate) fn editor() -> String {
     let chosen = ["VISUAL", "EDITOR"]
         .iter()

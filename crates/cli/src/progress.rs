@@ -38,7 +38,7 @@ impl Progress {
     /// Sets the current position.
     pub(super) fn set_position(&self, done: u64) {
         self.0.set_position(done);
-        // This stays hidden if stderr is not a terminal.
+        // The bar stays hidden if stderr is not a terminal.
         if self.0.is_hidden() && self.0.elapsed() > SHOW_DELAY {
             self.0.set_draw_target(ProgressDrawTarget::stderr());
         }

@@ -77,7 +77,7 @@ pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult,
     })
 }
 
-/// The error for a publish route that the server does not support.
+/// The error for a release mode (such as proposal or scheduled) that the server does not support.
 pub(crate) fn unsupported_route_error() -> Failure {
     Failure::NotDone(
         "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),

@@ -168,7 +168,7 @@ impl Selection {
             .any(|values| has_any(values, names))
     }
 
-    /// An invalid profile is reported when the client is created.
+    /// Returns the URL in effect. An invalid profile is not reported here, but when the client is created.
     fn effective_url(&self) -> Option<String> {
         let given = self
             .url

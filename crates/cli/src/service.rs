@@ -78,7 +78,8 @@ async fn drop_kept(mut context: Context) -> CommandResult {
     ))
 }
 
-/// The server responds "ok" even if the persistent instance does not exist, so this checks first.
+/// Deregisters a persistent instance. Checks first that it exists, because the server responds "ok" even if it does
+/// not.
 async fn deregister(
     mut context: Context,
     name: &ServiceName,

@@ -1,4 +1,5 @@
-//! Reads and writes the sync base of the server, for import and export.
+//! Reads and writes the server's sync base (the MD5 of each item at the last sync with another registry), for import
+//! and export.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +32,7 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<BaseEntry>>, Fai
     Ok(Some(entries.into_iter().filter_map(|(_, entry)| entry).collect()))
 }
 
-/// The sync base shared with the target registry of an export.
+/// The sync base (the MD5 of each item at the last sync) for the target registry of an export.
 #[derive(Debug, Default)]
 pub(crate) struct ExportBase {
     registry: RegistryId,
@@ -49,8 +50,8 @@ pub(crate) struct ExportBase {
 }
 
 impl ExportBase {
-    /// Reads the base, and selects the entries that belong to the registry at `address`. With `is_ignored`, the export
-    /// replaces them without using them.
+    /// Reads the sync base, and selects the entries that belong to the registry at `address`. With `is_ignored`, the
+    /// export replaces them without using them.
     pub(crate) async fn open(
         own: &mut Client,
         other: &mut Client,
@@ -105,7 +106,8 @@ impl ExportBase {
         self.updates.extend(gone.map(|about| (about.clone(), None)));
     }
 
-    /// Stores the updates. The other entries are moved to the ID of this address, so that all entries share one ID.
+    /// Stores the updates. The other entries are reassigned to the registry ID of this address, so that all entries
+    /// share one ID.
     pub(crate) async fn store(&self, own: &mut Client) {
         let unchanged = self
             .entries

@@ -173,7 +173,7 @@ fn send_local_command(request: &LocalCommand, folder: &Path) -> Result<Option<Lo
     }
     let failed = |error: std::io::Error| format!("data directory {}: {error}", folder.display());
     let begun = clock::now();
-    // Held until the response is read, so that a second command waits for the first.
+    // The lock is held until the response is read, so that a second command waits for the first.
     let _reserved = loop {
         match local_command::try_lock(folder).map_err(failed)? {
             Some(reserved) => break reserved,

@@ -24,7 +24,7 @@ struct Target<'a, V> {
     known: Option<V>,
     /// Number of changes printed.
     shown: u64,
-    /// Whether the reader of the output has closed it, as `head -1` does.
+    /// Whether the process that reads standard output has closed the pipe, as `head -1` does.
     is_unread: bool,
 }
 

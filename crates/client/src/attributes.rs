@@ -9,7 +9,8 @@ use domain::model::ConfigType;
 
 /// The attributes of a config. An empty string means that the attribute is not set.
 ///
-/// Each function that copies them destructures the whole struct, so that a new attribute cannot be forgotten.
+/// Each function that copies the attributes destructures the entire struct, so that a new attribute cannot be
+/// forgotten.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -29,9 +30,9 @@ pub struct Attributes {
     /// Purpose of the config, as its author describes it.
     #[serde(rename = "use")]
     pub purpose: String,
-    /// `effect`
+    /// The Nacos attribute `effect`: free text that describes the effect of the config.
     pub effect: String,
-    /// `schema`
+    /// The Nacos attribute `schema`: free text that describes the format of the content.
     pub schema: String,
     /// The encrypted data key that a client used to encrypt the content. No client can decrypt the content without it.
     /// `None` if it is unknown whether the config has one.

@@ -74,7 +74,7 @@ fn of_text(answer: &HttpResponse, code: Option<i64>, told: &str) -> ClientError 
         _ if answer.status.is_success() => {
             "the server rejected the request without giving a reason".to_owned()
         }
-        // An existing route would say what is missing.
+        // If the route existed, the response would contain a message that names the missing item.
         _ if matches!(status, 404 | 405) => {
             format!("that server cannot do this: it answered {}", answer.status)
         }

@@ -43,7 +43,7 @@ pub enum HttpError {
     File {
         /// The file.
         path: PathBuf,
-        /// The reason.
+        /// The reason why the file cannot be used.
         why: String,
     },
     /// No CA certificates are available to verify the server's certificate.
@@ -62,7 +62,7 @@ pub enum HttpError {
     Unreachable {
         /// The server, as specified by the caller.
         server: String,
-        /// The reason.
+        /// The reason why the connection failed.
         why: String,
     },
     /// The request was sent, but no response arrived. The server may have executed it.
@@ -70,7 +70,7 @@ pub enum HttpError {
     NoAnswer {
         /// The server, as specified by the caller.
         server: String,
-        /// The reason.
+        /// The reason why no response arrived.
         why: String,
     },
     /// The response body is incomplete.

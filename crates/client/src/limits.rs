@@ -136,7 +136,7 @@ impl Client {
                     refused.extend(serde_json::from_value::<Vec<_>>(answer).unwrap_or_default())
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
-                // Nacos, or an older version.
+                // The server is Nacos, or an older rnacos version without this route.
                 Ok(None) | Err(_) => break,
             }
         }
@@ -197,7 +197,8 @@ impl Client {
     pub async fn limits(&mut self) -> Result<Limits> {
         let state = self.state().await?;
         let version = text(&state, &["version"]);
-        // r-nacos, which reports no version, has no limits. rnacos has higher limits for copies.
+        // r-nacos, which reports no version, has no limits. rnacos has higher limits for configs that are copied from
+        // another server.
         let is_nacos = !version.is_empty() && !is_rnacos_version(&version);
         Ok(Limits {
             content_bytes: text(&state, &["maxContent"]).parse().ok(),

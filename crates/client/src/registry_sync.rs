@@ -77,7 +77,7 @@ impl FullInstance {
         }
     }
 
-    /// `group@@service`.
+    /// Returns the service name with its group: `group@@service`.
     fn grouped(&self) -> String {
         format!("{}@@{}", self.group, self.service)
     }

@@ -90,7 +90,7 @@ pub struct UndoResult {
     pub changes: Vec<RevertedVersion>,
     /// Number of steps in which clients receive the changes.
     pub entries: usize,
-    /// The release that reverts them.
+    /// The new release that reverts the releases in `undoes`.
     #[serde(flatten)]
     pub released: ReleaseResult,
 }

@@ -170,7 +170,8 @@ pub struct Archive {
     /// The configs with the locations of their contents. Shared, because there may be hundreds of thousands.
     configs: Arc<[(EntryLocation, ConfigDescriptor)]>,
     unrecognized: Vec<String>,
-    /// Number of files in the archive among `unrecognized`. The names of missing files follow them.
+    /// Number of leading elements of `unrecognized` that are files in the archive. The remaining elements are the names
+    /// of missing files.
     unlisted_count: usize,
 }
 

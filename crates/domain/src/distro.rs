@@ -10,9 +10,10 @@
 //! tracks only the last number that each peer has acknowledged, and needs no queue per peer. At the start of a stream,
 //! each side reports what it has received from the other ([`Message::Hello`]), and the other resumes from there.
 //!
-//! **Verification.** Every few seconds each node sends digests of its own records and of its copies: one for each group
-//! of services (*bucket*) of each node. The receiver fetches all records of a bucket whose digest differs. If a node is
-//! unreachable, the others thereby get its newest records from whichever node has them.
+//! **Verification.** Every few seconds each node sends digests of its own records and of its replicas of other nodes'
+//! records: one digest for each group of services (*bucket*) of each node. The receiver fetches all records of a bucket
+//! whose digest differs. If a node is unreachable, the others thereby get its newest records from whichever node has
+//! them.
 //!
 //! **Grace period.** The records of a lost node are kept for [`GRACE_MS`] after any member last heard from it. The
 //! members exchange that time. Afterwards a node drops the records only if it is connected to a majority of the

@@ -145,7 +145,7 @@ pub enum BackupInclusion {
 /// The part of a kind that a backup without secrets must omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecretPart {
-    /// Nothing. Secrets that users put into config content or metadata are not considered.
+    /// No part is omitted. Secrets that users put into config content or metadata are not considered.
     None,
     /// The named part of each row.
     Part(&'static str),
@@ -156,11 +156,11 @@ pub enum SecretPart {
 /// The topic under which webhooks are notified of changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topic {
-    /// `config`
+    /// The `config` topic.
     Config,
-    /// `proposal`
+    /// The `proposal` topic.
     Proposal,
-    /// `administration`
+    /// The `administration` topic.
     Administration,
 }
 
@@ -312,7 +312,7 @@ impl StoredKind {
                 A::FollowFinish,
             ],
             Audit => &[A::AuditLost],
-            // The server or applications write these during normal operation.
+            // The server or applications write these kinds during normal operation.
             Membership | Session | History | Instance | SigningSecret | Lock => &[],
         }
     }
@@ -376,7 +376,7 @@ impl StoredKind {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
             | Instance | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token
             | Audit | Lock | Follow => true,
-            // These are small and are only ever replaced.
+            // Objects of these kinds are small and are only ever replaced.
             Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
             | LoginSetting | SigningSecret => false,
         }

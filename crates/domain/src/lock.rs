@@ -97,7 +97,7 @@ pub struct Holder {
 /// A client waiting for a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiter {
-    /// See [`Holder::owner`].
+    /// Identifies the client; see [`Holder::owner`].
     pub owner: Box<str>,
     /// The connection that is notified when the lock is free.
     pub connection: Box<str>,
@@ -121,7 +121,7 @@ pub struct Lock {
 /// The client that makes a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockRequester {
-    /// See [`Holder::owner`].
+    /// Identifies the client; see [`Holder::owner`].
     pub owner: Box<str>,
     /// The connection of the request.
     pub connection: Box<str>,
@@ -176,7 +176,7 @@ pub enum LockOutcome {
     Held {
         /// How many times the client has acquired it.
         count: u32,
-        /// See [`Holder::token`].
+        /// Fencing token; see [`Holder::token`].
         token: u64,
     },
     /// The client waits for the lock.
@@ -215,7 +215,7 @@ impl Lock {
         self.holder.is_none() && self.waiters.is_empty()
     }
 
-    /// See [`Edit::Acquire`]. `index` is the log index of the entry.
+    /// Acquires the lock or enqueues the client ([`Edit::Acquire`]). `index` is the log index of the entry.
     pub fn acquire(
         &mut self,
         kind: Kind,
@@ -286,7 +286,7 @@ impl Lock {
         }
     }
 
-    /// See [`Edit::Release`].
+    /// Releases the lock once ([`Edit::Release`]).
     pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockOutcome {
         let Some(holder) = self
             .holder
@@ -303,7 +303,7 @@ impl Lock {
         LockOutcome::Released { count }
     }
 
-    /// See [`Edit::Renew`].
+    /// Renews the holder's lease ([`Edit::Renew`]).
     pub fn renew(&mut self, asker: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
         match &mut self.holder {
             Some(holder) if holder.owner == asker.owner => {
@@ -314,14 +314,14 @@ impl Lock {
         }
     }
 
-    /// See [`Edit::Leave`].
+    /// Removes a client from the wait queue ([`Edit::Leave`]).
     pub fn leave(&mut self, owner: &str, index: u64) {
         if let Some(place) = self.waiters.iter().position(|waiter| *waiter.owner == *owner) {
             self.remove_waiter(place, index);
         }
     }
 
-    /// See [`Edit::End`].
+    /// Ends the expired lease, wait or offer that began at the log index `since` ([`Edit::End`]).
     pub fn end(&mut self, since: u64, index: u64) {
         if self.holder.as_ref().is_some_and(|holder| holder.renewed == since) {
             self.free(index);

@@ -73,7 +73,7 @@ pub struct Summary {
     pub description: String,
     /// Number of configs in it.
     pub config_count: usize,
-    /// See [`QUOTA`].
+    /// The nominal config quota that Nacos displays; see [`QUOTA`].
     pub quota: u32,
     /// 0 for the default namespace, 2 for all others.
     pub kind: u8,
@@ -195,7 +195,7 @@ impl Namespaces {
     }
 }
 
-/// Maximum number of keys that may differ in one namespace.
+/// Maximum number of config keys per namespace that can be marked as expected to differ between environments.
 pub const KEYS_MAX: usize = 200;
 
 /// A colour that distinguishes a namespace in the console.
@@ -205,13 +205,13 @@ pub const KEYS_MAX: usize = 200;
 pub enum Colour {
     /// Typically used for production.
     Red,
-    /// `orange`
+    /// Orange.
     Orange,
-    /// `green`
+    /// Green.
     Green,
-    /// `blue`
+    /// Blue.
     Blue,
-    /// `purple`
+    /// Purple.
     Purple,
 }
 

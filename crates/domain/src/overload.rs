@@ -1,10 +1,10 @@
 //! Admission control: decides which requests are delayed while a node is overloaded, or while an operator limits a
 //! client.
 //!
-//! [`AdmissionController`] does no I/O: it takes a request and the time, and returns a [`AdmissionDecision`]. Requests are delayed first and
-//! rejected only as a last resort, because SDKs retry a rejected request immediately.
+//! [`AdmissionController`] does no I/O: it takes a request and the time, and returns an [`AdmissionDecision`]. Requests
+//! are delayed first and rejected only as a last resort, because SDKs retry a rejected request immediately.
 //!
-//! - `shares`: throttles the busiest clients until the node keeps up again. It needs no configuration.
+//! - `fair_share`: throttles the busiest clients until the node keeps up again. It needs no configuration.
 //! - `limit`: the limits that operators set.
 //! - `rate_limiter`: the per-client rate limiter that both use.
 //! - `proxies`: distinguishes a proxy restart from the shutdown of the applications behind it.
@@ -34,7 +34,7 @@ pub const WRITE_COST: u32 = 5;
 /// Each full block of this size in a response costs as much as a read.
 pub const COST_BYTES: usize = 64 << 10;
 
-/// Burst allowance of a limit: this much time's worth of requests may pass without delay.
+/// Burst allowance of a limit: the requests allowed for this duration may pass without delay.
 const LIMIT_BURST: Duration = Duration::from_secs(10);
 /// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
 /// delayed until an entry is free.

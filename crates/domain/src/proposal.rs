@@ -36,7 +36,8 @@ pub const COMMENTS_MAX: usize = 100;
 /// equals the retention period of the history.
 pub const PROPOSAL_RETENTION_MS: i64 = 30 * 86_400_000;
 
-/// Fields of feature level 4 are omitted while they are unset, so that level 3 rows serialize to the same bytes.
+/// Returns whether a value is the default. Fields of feature level 4 are omitted while they are unset, so that level 3
+/// rows serialize to the same bytes.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -80,9 +80,9 @@ pub const FEATURE_LEVEL_MAX: u32 = 5;
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 
-// The results of commands depend on the limits from here to OVERRIDE_TEXT_MAX, and on those in `command.rs` and
-// `dedup.rs`. They are part of the log format: a node with another value would end up with different tables. So they
-// can only change together with a new feature level (`tests/limits.rs`).
+// The results of commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in `command.rs`
+// and `dedup.rs`. They are part of the log format: a node with another value would end up with different tables. So
+// they can only change together with a new feature level (`tests/limits.rs`).
 
 /// Maximum length of a config's table key in bytes. Valid names are far shorter.
 pub const KEY_BYTES_MAX: usize = 4_096;

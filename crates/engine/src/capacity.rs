@@ -32,8 +32,8 @@ pub const INSTANCE_BYTES: usize = 600;
 
 /// Lower bound of the gRPC connection limit.
 pub const CONNECTIONS_MIN: usize = 16_384;
-/// Number of records that a node always accepts from its own clients, regardless of how many records it stores for
-/// other nodes.
+/// Number of instance records that a node always accepts from its own clients, regardless of how many records it stores
+/// for other nodes.
 pub const OWN_RECORDS_MIN: usize = 1_000_000;
 /// Minimum memory budget for listeners. Subscriptions have a separate minimum of the same size.
 pub const WATCH_BYTES_MIN: usize = 256 << 20;
@@ -74,8 +74,8 @@ impl Default for Capacity {
 }
 
 impl Capacity {
-    /// A `connections_max` that differs from [`connections_for`] was configured by the operator, and overrides the
-    /// connection budget.
+    /// Creates the limits. A `connections_max` that differs from [`connections_for`] was configured by the operator,
+    /// and overrides the connection budget.
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,

@@ -75,7 +75,7 @@ pub enum Error {
     /// A naming request was rejected.
     #[error("{text}")]
     Naming {
-        /// The reason.
+        /// The reason why the naming request was rejected.
         refusal: NamingRejection,
         /// The error message, as the Java server words it.
         text: String,
@@ -83,7 +83,7 @@ pub enum Error {
     /// An AI registry request was rejected.
     #[error("{text}")]
     Ai {
-        /// The reason.
+        /// The reason why the AI registry request was rejected.
         refusal: AiRejection,
         /// The human-readable error message.
         text: String,

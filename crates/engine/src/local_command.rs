@@ -78,7 +78,7 @@ pub enum LocalCommand {
     Grant {
         /// The role.
         role: String,
-        /// `namespace:group:type/name`
+        /// The resource, as `namespace:group:type/name`.
         resource: String,
         /// `r`, `w` or `rw`.
         actions: String,

@@ -93,7 +93,7 @@ pub struct Tls {
 struct Configs {
     pair: Arc<CertificateKeyPair>,
     clients: Option<Arc<ClientCaBundle>>,
-    /// For clients.
+    /// Configuration for client connections.
     strict: Arc<ServerConfig>,
     /// For connections that may come from a node: it may present any certificate, or none.
     lenient: Arc<ServerConfig>,
@@ -102,7 +102,7 @@ struct Configs {
 /// A certificate that a port uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ActiveCertificate {
-    /// `grpc` or `http`.
+    /// Name of the port: `grpc` or `http`.
     pub port: &'static str,
     /// Whether this is a CA certificate for verifying clients.
     pub is_authority: bool,
@@ -135,7 +135,7 @@ impl Tls {
     /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_copies`] has saved in `folder`.
     ///
     /// # Errors
-    /// Same as [`Tls::load`], if there is no copy of these files.
+    /// Same as [`Tls::load`], if no last known good copy of these files was saved.
     pub fn load_or_saved(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
             let contents = saved_copies::load(&copy_path(folder?, name), files)?;
@@ -202,7 +202,7 @@ impl Tls {
         self.required
     }
 
-    /// `grpc` or `http`.
+    /// Name of the port: `grpc` or `http`.
     pub fn port(&self) -> &'static str {
         self.protocol.name()
     }

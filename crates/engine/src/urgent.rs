@@ -1,9 +1,9 @@
 //! Keeps the cluster alive while clients saturate the worker queues.
 //!
-//! A heartbeat passes through several tasks: the node loop, a lane, and the peer's connection. Under overload, each of
-//! them waits behind thousands of client tasks, and the followers start an election. A dedicated runtime would prevent
-//! that, but every write would then switch threads several times. These tasks therefore run on the workers like any
-//! other, and a spare thread polls them only when they have waited there for too long.
+//! A heartbeat passes through several tasks: the node loop, the sending task for the peer, and the peer's connection.
+//! Under overload, each of them waits behind thousands of client tasks, and the followers start an election. A
+//! dedicated runtime would prevent that, but every write would then switch threads several times. These tasks therefore
+//! run on the workers like any other, and a spare thread polls them only when they have waited there for too long.
 
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -88,7 +88,7 @@ impl Scratch {
 }
 
 impl Zone {
-    /// `suffix` must consist of labels ([`dns::has_valid_labels`]).
+    /// Creates a zone. `suffix` must consist of valid DNS labels ([`dns::has_valid_labels`]).
     pub fn new(suffix: &str, ttl_s: u32, server: Host) -> Zone {
         assert!(
             dns::has_valid_labels(suffix),

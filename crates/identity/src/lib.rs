@@ -1,7 +1,7 @@
 //! Authentication of external accounts, through an LDAP directory or an identity provider.
 //!
 //! The server decides permissions. This crate only determines a user's account, and the roles that the settings map to
-//! its groups ([`domain::access::CompanyLogin`]).
+//! its groups (`domain::access::ExternalLogin`).
 //!
 //! Every request has a deadline, and response sizes are limited. An unresponsive directory or provider is a distinct
 //! outcome: it does not count as a rejection or as a wrong password.

@@ -125,7 +125,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Returns whether the table exists.
+    /// Emits the gray versions in a table. Returns whether the table exists.
     async fn variants(&mut self, table: &str) -> Result<bool> {
         let mut known = std::collections::BTreeSet::new();
         let Some(rows) = self.table(table).await? else {

@@ -116,7 +116,7 @@ pub struct Notice {
     pub text: &'static str,
     /// Number of affected configs, services or namespaces.
     pub count: usize,
-    /// Names of the first affected items.
+    /// Names of the affected items, truncated to the first 1,000.
     pub names: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Reports the kinds of data that a copier skips, based on the list of stored kinds.
+//! Reports the kinds of data that a copy operation (such as import or export) skips, based on the list of stored kinds.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use domain::kinds::{Copier, StoredKind};
 /// The rnacos route that counts the contents of a namespace.
 const NAMESPACE_COUNTS_ROUTE: &str = "/v3/console/rnacos/namespaces/holdings";
 
-/// The kinds of data in a source namespace that the copier skips. `more` are kinds that it would copy to another
-/// target, each with the reason. If the source provides no counts, the kinds are listed without a number.
+/// The kinds of data in a source namespace that the copy operation skips. `more` are kinds that it would copy to
+/// another target, each with the reason. If the source provides no counts, the kinds are listed without a number.
 ///
 /// # Errors
 /// The source does not respond.
@@ -61,7 +61,7 @@ pub(crate) async fn namespace_counts(
     }
 }
 
-/// The cluster-wide kinds of data that the copier skips.
+/// The cluster-wide kinds of data that the copy operation skips.
 pub fn of_cluster(copier: Copier) -> SkippedItem {
     let names: Vec<_> = copier.skipped_cluster_kinds().map(StoredKind::name).collect();
     left(

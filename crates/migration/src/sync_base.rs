@@ -1,5 +1,5 @@
-//! The sync base as used by import and export. Both copy from a source to a target, and must not undo changes made only
-//! in the target since the two were last in sync.
+//! The sync base (the MD5s of each item when source and target were last in sync), as used by import and export. Both
+//! copy from a source to a target, and must not undo changes made only in the target since then.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,11 @@ use crate::report::{ItemImportResult, Outcome};
 use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5, matching_registries};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 
-/// The route that reads and writes the base.
+/// The route that reads and writes the sync base (the MD5s of each item at the last sync).
 pub const ROUTE: &str = "/v3/console/rnacos/follow/base";
 
-/// The key of an item in the base, and its MD5; `None` for kinds that have no base.
+/// The key of an item in the sync base (the state at the last sync), and its MD5; `None` for kinds that the sync base
+/// does not track.
 pub fn base_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
     match item {
         Item::Namespace(it) if it.is_implicit => None,
@@ -52,17 +53,18 @@ fn instance(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey {
     SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
-/// Previous IDs of an import source in a base, such as the ID of its database. `md5s` are the MD5s of all its configs.
+/// Previous IDs of an import source in a sync base (the state at the last sync), such as the ID of its database. `md5s`
+/// are the MD5s of all its configs.
 pub fn aliases(base: &[BaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
     })
 }
 
-/// How an item has changed in the target since the base.
+/// How an item has changed in the target since the last sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drift {
-    /// There is no change that a copy would undo, or there is no base.
+    /// There is no change that copying the item would undo, or the item was never synced.
     None,
     /// Only the target has changed the item.
     Changed,
@@ -75,7 +77,7 @@ pub enum Drift {
 }
 
 impl Drift {
-    /// Compares the MD5s of source and target with their MD5s in the base, given in the same order.
+    /// Compares the MD5s of source and target with their MD5s at the last sync (`base`), given in the same order.
     pub fn between(source: Md5, target: Option<Md5>, base: Option<(Md5, Md5)>) -> Drift {
         let Some((source_before, target_before)) = base else {
             return Drift::None;
@@ -129,7 +131,7 @@ impl Drift {
     }
 }
 
-/// An entry of the base in requests and responses.
+/// An entry of the sync base (the MD5s of an item at the last sync) in requests and responses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",

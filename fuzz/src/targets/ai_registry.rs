@@ -3,8 +3,8 @@
 //! * After any operations on a prompt or skill, there is at most one draft, no version occurs twice, the latest version
 //!   is the highest online one, and labels point to published versions. A rejected change has no effect. A change
 //!   stores and removes exactly the contents of the added and deleted versions.
-//! * Any JSON can be passed as a card or as a server summary. Completing a card is idempotent, so clients that compare
-//!   cards see no change.
+//! * Any JSON can be passed as an agent card or as an MCP server summary. Filling in a card's defaults is idempotent,
+//!   so clients that compare cards see no change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,7 +109,7 @@ fn check_client_json(object: &Object) {
     }
 }
 
-/// Cards in both formats, a summary, and the life cycle of a prompt.
+/// Seed inputs: agent cards in both formats, an MCP server summary, and the life cycle of a prompt.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let old = br#"{"name":"a","version":"1","url":"http://a","preferredTransport":"JSONRPC","protocolVersion":"0.3.0",
         "additionalInterfaces":[{"url":"http://b","transport":"GRPC"}],"capabilities":{}}"#;

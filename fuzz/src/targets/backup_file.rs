@@ -44,7 +44,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// The manifest and all rows; `None` if there is an error anywhere.
+/// Reads the manifest and all rows of a backup; `None` on any error.
 fn read(path: &Path) -> Option<(Vec<u8>, Vec<Row>)> {
     let named = |error: storage::OpenError| {
         assert!(error.to_string().contains("a.backup"), "{error}");
@@ -70,7 +70,7 @@ fn write(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     out
 }
 
-/// Intact files, and some with an invalid header.
+/// Seed inputs: intact files, and some with an invalid header.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let rows: Vec<Row> = (0..5).map(|n| (vec![1, n], vec![n; 30])).collect();
     let whole = write(b"{\"node\":1}", &rows);

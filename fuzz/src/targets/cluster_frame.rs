@@ -91,7 +91,7 @@ fn is_valid_membership(configuration: &Configuration) -> bool {
         && configuration.members.values().all(short)
 }
 
-/// A frame of each kind, and inputs from which a message of each kind is generated.
+/// Seed inputs: a frame of each kind, and inputs that generate a message of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for kind in 0..22u8 {

@@ -1,6 +1,6 @@
 //! `domain::state`: the commands in the log.
 //!
-//! * Any bytes give an error, or an envelope that encodes to the same meaning, except for its level, since a server
+//! * Any bytes decode to an error, or to an envelope that round-trips, except for its feature level, since a server
 //!   writes its own. All keys in it can be stored and round-trip.
 //! * A generated command round-trips.
 //! * The memory stays within the multiple of the input that protobuf needs for its smallest elements.
@@ -277,7 +277,7 @@ fn authorship(input: &mut Input<'_>) -> Authorship {
     }
 }
 
-/// A command of each kind as it is stored in the log, and inputs from which one of each kind is generated.
+/// Seed inputs: a command of each kind as it is stored in the log, and inputs that generate one of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let operation = OperationId {
         node: NodeId(3),

@@ -22,7 +22,7 @@ pub fn check(data: &[u8]) {
     drop(read_data_dir(folder.path(), &mut |_| Ok(())));
 }
 
-/// Entries of each kind.
+/// Seed inputs: log entries of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let log = include_bytes!("../../corpus/data_folder/seed-log");
     vec![("seed-log".to_owned(), log.to_vec())]

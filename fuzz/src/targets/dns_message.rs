@@ -27,7 +27,7 @@ const MEMORY_BYTES_MAX: usize = 128 << 10;
 struct DnsFixture {
     zone: Zone,
     registry: Registry,
-    /// Budgets in which the budget of [`CLIENT_ADDRESS`] is exhausted.
+    /// UDP response budgets in which the budget of [`CLIENT_ADDRESS`] is exhausted.
     spent: Budgets,
 }
 
@@ -130,7 +130,7 @@ fn bytes(message: &Message) -> Vec<u8> {
     message.to_vec().expect("a message")
 }
 
-/// Queries for each kind of name, and messages with additional records.
+/// Seed inputs: queries for each kind of name, and messages with additional records.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut with_edns = question("wide.g.nacos.", RecordType::SRV);
     let mut edns = Edns::new();

@@ -100,7 +100,7 @@ fn payload(data: &[u8]) {
     assert_eq!(ours.json(), generated.body.unwrap_or_default().value);
 }
 
-/// Parses a text as each message type.
+/// Parses the JSON input as each message type.
 fn json(text: &[u8]) {
     // A serialized message must round-trip. This is a macro because the two values borrow from different buffers.
     macro_rules! come_back {
@@ -188,7 +188,7 @@ fn check_generated_request(data: &[u8]) {
     );
 }
 
-/// Frames, messages and texts as SDKs send them, and some that no SDK sends.
+/// Seed inputs: frames, messages and JSON bodies as SDKs send them, and some that no SDK sends.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let check = nacos::request_frame(&ServerCheckRequest::default(), &[("AppName", "shop")], "10.0.0.7");
     let query = ConfigQueryRequest {

@@ -77,7 +77,7 @@ fn encoded(entry: &Entry) -> Vec<u8> {
     out
 }
 
-/// A record of each kind, and bytes that are almost a valid record.
+/// Seed inputs: a record of each kind, and nearly valid records.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let record = |kind, payload: &'static [u8]| {
         let id = EntryId {

@@ -1,9 +1,10 @@
-//! `storage::mark`: the two slots of the mark file.
+//! `storage::mark`: the two slots of the mark file, which records the node's identity, vote and last fsynced log
+//! position.
 //!
-//! * Any bytes give an error, or a slot whose mark keeps its meaning when it is written again. Of the two slots the
-//!   readable one with the higher sequence number is used.
-//! * An incomplete write, flipped bits and zeroed sectors never result in a mark that was not written. The result is
-//!   the older mark, the newer one, or none, and a damaged slot is reported.
+//! * Any bytes decode to an error, or to a slot that round-trips. Of the two slots, the readable one with the higher
+//!   sequence number is used.
+//! * An incomplete write, flipped bits and zeroed sectors never yield a record that was not written. The result is the
+//!   older record, the newer one, or none, and a corrupt slot is reported.
 
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 use storage::ClusterId;
@@ -67,7 +68,7 @@ fn check_generated_file(data: &[u8]) {
     let sequence = input.number().min(u64::MAX - 1);
     let marks = [mark_from(&mut input), mark_from(&mut input)];
     let mut file = vec![0; 2 * STRIDE];
-    // The newer mark can be in either slot.
+    // The newer record can be in either slot.
     let newer = input.below(2);
     let sequences = if newer == 1 {
         [sequence, sequence + 1]
@@ -161,7 +162,7 @@ fn entry_id(input: &mut Input<'_>) -> EntryId {
     }
 }
 
-/// A slot, a file, and damaged versions of both.
+/// Seed inputs: a slot, a file, and corrupted versions of both.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mark = Mark {
         cluster_id: Some(ClusterId(0xc1)),

@@ -132,7 +132,7 @@ fn md5(data: &[u8], text: &str) {
     }
 }
 
-/// Valid names, names of the maximum length, and malicious names.
+/// Seed inputs: valid names, names of the maximum length, and malicious names.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let texts = |texts: &[&str], rest: &str| {
         let mut out = Vec::new();

@@ -37,7 +37,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// A frame of each kind.
+/// Seed inputs: a frame of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for (number, message) in messages().iter().enumerate() {

@@ -351,7 +351,7 @@ impl Node {
         self.raft.step(Step::Applied(self.applied));
     }
 
-    /// Completes a disk read: correctly, with "gone", or with entries that are not from the log.
+    /// Completes a disk read: correctly, with `Loaded::Gone`, or with entries that are not from the log.
     fn load(&mut self, input: &mut Input<'_>) {
         if self.loads.is_empty() {
             return;
@@ -572,7 +572,7 @@ impl Node {
     }
 
     /// Checks that everything a message reports is on disk when it is sent. `is_cut` means that the same write has
-    /// truncated the log. An acknowledgement in it may then refer to an entry that the leader has since replaced.
+    /// truncated the log, so an acknowledgement may refer to an entry that the leader has since replaced.
     fn expect_durable(&mut self, to: NodeId, message: &Message, is_cut: bool) {
         assert!(to != ME, "a message to itself");
         assert!(message.sender.id == ME && message.sender.boot == Boot(self.boot));
@@ -691,7 +691,7 @@ fn disk(choice: u8) -> Disk {
     disk
 }
 
-/// Inputs with random bytes for each initial state.
+/// Seed inputs: random bytes for each initial state.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let run = |n: u8| {
         let mut dice = SplitMix64::new(u64::from(n));

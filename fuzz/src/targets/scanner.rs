@@ -242,7 +242,8 @@ fn batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
     out
 }
 
-/// Journals of a few batches, intact and damaged, and nested batch headers, which are the worst case for the search.
+/// Seed inputs: journals of a few batches, intact and corrupted, and nested batch headers, which are the worst case for
+/// the search.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let put = |key: &[u8], value: &[u8]| (1, key.to_vec(), value.to_vec(), false);
     let mut journal = batch(5, &[put(b"a", b"one"), put(b"b", b"two")]);

@@ -1,7 +1,7 @@
 //! `engine::settings`: settings files with any content.
 //!
 //! * The file is accepted, or an error lists every problem and names the lines that cannot be parsed.
-//! * The result depends only on the text.
+//! * The result depends only on the file content.
 //! * `--print-settings` does not print secrets.
 
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ fn expect_no_secret(text: &str, found: &Loaded) {
     }
 }
 
-/// Files in every format, and with every kind of error.
+/// Seed inputs: files in every format, and with every kind of error.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let seeds = [
         ("seed-plain", "RNACOS_HTTP_PORT=8850\nRNACOS_DATA_DIR=/tmp/x\n"),

@@ -93,7 +93,7 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     out
 }
 
-/// A valid skill, archives with path traversal, and damaged archives.
+/// Seed inputs: a valid skill, archives with path traversal, and corrupted archives.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let main = (
         "tidy/SKILL.md",

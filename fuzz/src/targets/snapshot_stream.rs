@@ -2,7 +2,7 @@
 //!
 //! * For any bytes the rows have strictly ascending keys, nothing is returned after an error, and the memory stays
 //!   within a small multiple of the input.
-//! * An intact file returns its applied point, its membership and its rows. A damaged one (flipped bits, zeroed
+//! * An intact file returns its last applied entry, its membership and its rows. A corrupted one (flipped bits, zeroed
 //!   sectors, truncation, trailing bytes) returns a prefix of its rows and then an error, never a regular end.
 
 use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member, NodeId, Term};
@@ -160,7 +160,7 @@ fn crc_of(parts: &[&[u8]]) -> u32 {
     crc32fast::hash(&parts.concat())
 }
 
-/// Files without blocks, with one and with several, intact and damaged.
+/// Seed inputs: files with zero, one and several blocks, intact and corrupted.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let point = LogBase {
         id: EntryId {

@@ -38,7 +38,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Records of each table.
+/// Seed inputs: records of each table.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     vec![
         (

@@ -2,13 +2,14 @@
 //!
 //! * The directory is opened, or rejected with an explanation. Nothing panics.
 //! * The log and the rows after opening are a prefix of what was written, and never other data.
-//! * If the node is healthy (not suspect), everything up to the mark exists, no intact batch was dropped, and term and
-//!   vote are those that were written last.
-//! * A suspect or rejected directory stays so after the next start. A healthy directory stays healthy.
+//! * If the node is healthy (not suspected of data loss), everything up to the mark (the recorded fsync position)
+//!   exists, no intact batch was dropped, and term and vote are those that were written last.
+//! * A directory that is rejected or suspected of data loss stays so after the next start. A healthy directory stays
+//!   healthy.
 //!
-//! The directories contain the data of a member of a three-node cluster: after a crash (the mark is far behind), after
-//! a clean shutdown (the mark is at the end), and with a snapshot and a compacted log. They are created once by the
-//! real storage. An input selects files and the damage to them.
+//! The directories contain the data of a member of a three-node cluster: after a crash (the recorded fsync position is
+//! far behind), after a clean shutdown (it is at the end of the log), and with a snapshot and a compacted log. They are
+//! created once by the real storage. An input selects files and how to corrupt them.
 
 use std::fs::{self, File};
 use std::panic;
@@ -31,7 +32,7 @@ const ROWS: Table = Table(1);
 const BATCHES: u64 = 4;
 const BATCH_ENTRIES: u64 = 3;
 
-/// Maximum number of errors in one directory.
+/// Maximum number of corruptions in one directory.
 const DAMAGES_MAX: usize = 3;
 
 /// Checks the guarantees of this module.
@@ -85,7 +86,7 @@ struct Image {
     hard: HardState,
     boot: Boot,
     applied: Index,
-    /// The undamaged mark.
+    /// The recorded vote and fsync position, before any corruption.
     mark: Mark,
 }
 
@@ -179,7 +180,7 @@ impl Image {
         self.entries.get(usize::try_from(index.0.checked_sub(1)?).ok()?)
     }
 
-    /// Checks that the state matches its applied point: it must have the rows of all entries up to that point, and no
+    /// Checks that the state matches its applied index: it must have the rows of all entries up to that index, and no
     /// others.
     fn expect_rows(&self, opened: &OpenedStorage) {
         let applied = opened.tables.applied().id.index;
@@ -210,7 +211,7 @@ impl Image {
     }
 }
 
-/// Contents of the mark after the damage.
+/// The vote and fsync position that can still be read after the corruption.
 fn readable_mark(files: &[Content]) -> Option<Mark> {
     match Slots::parse(content(files, "mark")) {
         Slots::Read { mark, .. } => Some(mark),
@@ -280,8 +281,8 @@ impl Writer {
     }
 }
 
-/// Creates a data directory. `is_closed`: the writer was shut down cleanly, so the mark is at the end. `is_cut`: a
-/// snapshot was taken halfway, and the log starts after it.
+/// Creates a data directory. `is_closed`: the writer was shut down cleanly, so the recorded fsync position is at the
+/// end of the log. `is_cut`: a snapshot was taken halfway, and the log starts after it.
 fn create_image(is_closed: bool, is_cut: bool) -> Image {
     let dir = super::temp_dir();
     let mut folder = DataDir::open(dir.path()).expect("a folder");
@@ -353,7 +354,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> Image {
     if is_closed {
         writer.handle.take().expect("running").close();
     }
-    // A copy at this point has the data after a crash: the files contain everything written, synced or not.
+    // Files copied at this point look as they would after a crash: they contain everything written, synced or not.
     let (folders, files) = read_files(dir.path());
     let mark = readable_mark(&files).expect("a mark");
     if let Some(handle) = writer.handle.take() {
@@ -480,7 +481,7 @@ fn ignore_third_party_panics() {
     });
 }
 
-/// Inputs without damage, and with one error of each kind in each file.
+/// Seed inputs: no corruption, and one corruption of each kind in each file.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for image in 0..3u8 {

@@ -77,7 +77,7 @@ fn is_informative(operation: &Operation) -> bool {
     }
 }
 
-/// Values that must have been in the register, according to this operation.
+/// Returns the value that must have been in the register, according to this operation.
 fn observed(operation: &Operation) -> Option<u32> {
     match (operation.action, operation.answer) {
         (Action::Read, OperationResult::Value(value)) => Some(value),

@@ -59,11 +59,11 @@ pub(super) enum Fault {
     LeaderInMinority,
     /// The nodes form a ring in which each reaches only its two neighbours. So each belongs to a different majority.
     MajoritiesRing,
-    /// Data that was not synced is lost.
+    /// The leader loses power, and with it all data that was not synced.
     PowerLeader,
     PowerOne,
     PowerAll,
-    /// The free space is below the reserve.
+    /// The disk of the leader is filled until its free space is below the reserve.
     FillLeader,
     FillAll,
 }

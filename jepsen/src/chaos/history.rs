@@ -15,9 +15,9 @@ pub const ABSENT: u32 = 0;
 pub enum Action {
     /// Linearizable read.
     Read,
-    /// Publish.
+    /// Publish this value.
     Write(u32),
-    /// Remove.
+    /// Remove the config.
     Delete,
     /// Publish if the register's value is `expected`.
     Cas {
@@ -62,14 +62,14 @@ pub struct Operation {
     pub node: usize,
     /// Number of the register.
     pub key: u32,
-    /// The operation.
+    /// The requested action.
     pub action: Action,
     /// When the request was sent. The operation cannot have taken effect before.
     pub invoked: HistoryTimestamp,
     /// When the response arrived or the client timed out. Unless the outcome is unknown, the operation cannot have
     /// taken effect later.
     pub returned: HistoryTimestamp,
-    /// Outcome.
+    /// Result of the operation.
     pub answer: OperationResult,
 }
 

@@ -35,9 +35,9 @@ const WARM_UP: Duration = Duration::from_secs(2);
 pub struct FaultTargets<'a> {
     /// The servers.
     pub cluster: &'a mut Cluster,
-    /// The links between them.
+    /// The network links between the servers.
     pub network: &'a mut Network,
-    /// Their disks.
+    /// The disks of the servers.
     pub disks: &'a mut Disks,
     /// History in which faults are recorded.
     pub history: &'a History,

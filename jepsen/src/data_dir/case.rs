@@ -35,9 +35,9 @@ pub const ERRORS: [Errno; 4] = [
 /// One fault on one sample.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
-    /// The sample.
+    /// The kind of sample data directory.
     pub shape: SampleKind,
-    /// The fault.
+    /// The fault to inject.
     pub fault: Fault,
 }
 
@@ -78,7 +78,7 @@ pub struct SyscallSite {
     pub call: String,
     /// The file or directory that it uses; `None` for any.
     pub path: Option<PathBuf>,
-    /// Its 1-based position among the matching calls of one thread. strace counts calls per thread.
+    /// The call's 1-based position among the matching calls of one thread. strace counts calls per thread.
     pub number: u32,
 }
 

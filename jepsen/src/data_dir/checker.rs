@@ -38,10 +38,10 @@ pub struct Observation {
     pub starts: Vec<StartAttempt>,
     /// False if the node never made the system call that should have failed.
     pub fault_happened: bool,
-    /// Names in `aside/` at the end.
+    /// Names in the quarantine directory (`aside/`) at the end.
     pub aside: Vec<String>,
-    /// Tables and journals that are neither in place nor under `aside/` at the end, or the stray file if it is no
-    /// longer in place.
+    /// Tables and journals that are neither in place nor in the quarantine directory at the end, or the stray file if
+    /// it is no longer in place.
     pub lost: Vec<PathBuf>,
     /// True if the fault corrupted a table that is still in place at the end.
     pub damaged_table_stays: bool,

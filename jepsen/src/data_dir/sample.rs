@@ -234,7 +234,8 @@ async fn wait_for_log_table(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Corruption can be distinguished from an interrupted write only after the sync mark has caught up with the log.
+/// Waits until the recorded fsync position has caught up with the log. Only then can corruption be distinguished from
+/// an interrupted write.
 async fn wait_for_mark(client: &mut Client, folder: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     loop {

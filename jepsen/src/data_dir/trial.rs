@@ -61,7 +61,7 @@ impl CaseRunner {
         Ok(bench)
     }
 
-    /// The sample.
+    /// The sample data directory on which the cases run.
     #[must_use]
     pub fn sample(&self) -> &Sample {
         &self.sample

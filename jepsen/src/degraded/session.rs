@@ -17,7 +17,7 @@ pub(super) const ADMIN: &str = "nacos";
 /// The password of all users.
 pub(super) const PASSWORD: &str = "correct-horse-9";
 
-/// Longer than every timeout of the server.
+/// Request timeout, longer than every timeout of the server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
 const RETRY_EVERY: Duration = Duration::from_millis(300);

@@ -40,7 +40,7 @@ pub(super) struct Trial {
     violations: Mutex<Vec<String>>,
 }
 
-/// A node under the condition.
+/// A node that is tested while the degraded condition is active.
 #[derive(Debug)]
 pub(super) struct Target {
     pub(super) node: usize,

@@ -34,8 +34,8 @@ pub(super) async fn log(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutc
             .await;
         anyhow::ensure!(written.is_done(), "write {number}: {written:?}");
     }
-    // The sync mark catches up with the log within a second. The node is killed only after that, since corruption
-    // beyond the mark cannot always be detected.
+    // The recorded fsync position catches up with the log within a second. The node is killed only after that, since
+    // corruption beyond that position cannot always be detected.
     sleep(Duration::from_millis(1500)).await;
     node.kill()?;
     let journal = largest_journal(&node.spec.data.join("wal"))?;
@@ -109,7 +109,8 @@ fn largest_journal(wal: &Path) -> anyhow::Result<PathBuf> {
         .with_context(|| format!("no journal in {}", wal.display()))
 }
 
-/// Journal files are preallocated. Everything after the last non-zero byte is unused.
+/// Returns the used length of a journal. Journal files are preallocated, and everything after the last non-zero byte is
+/// unused.
 fn used_bytes(bytes: &[u8]) -> usize {
     bytes
         .iter()

@@ -24,7 +24,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The service of the providers.
 pub(super) const SERVICE: &str = "behind-proxy";
 
-/// A loopback address for each 64 clients.
+/// Returns the loopback address of a client. Every 64 clients share one.
 pub(super) fn address(number: u32) -> IpAddr {
     Ipv4Addr::from_bits(Ipv4Addr::new(127, 67, 0, 1).to_bits() + number / 64).into()
 }

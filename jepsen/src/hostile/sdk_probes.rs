@@ -16,7 +16,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(40);
 /// Number of configs, used round-robin. The Go SDK rate-limits reads of one config to a few per second.
 const CONFIGS: u64 = 20;
 
-/// An SDK with a client named `judge`.
+/// An SDK process whose client (named `judge`) measures request latency.
 pub(super) struct SdkProbe {
     pub(super) sdk: Sdk,
 }
@@ -32,7 +32,7 @@ pub(super) struct ProbeResults {
 }
 
 impl ProbeResults {
-    /// The first publishes that took longer than this, with the time at which each began.
+    /// Describes the first publishes that took longer than `most`, with the time at which each began.
     pub(super) fn slower_than(&self, most: Duration) -> String {
         let slow = self.course.iter().filter(|(_, took)| *took > most).take(12);
         let slow = slow.map(|(at, took)| format!("{} ms at {at:.1?}", took.as_millis()));

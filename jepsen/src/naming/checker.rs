@@ -7,8 +7,9 @@
 //!
 //!   Exceptions: registrations without an acknowledged heartbeat for a third of their timeout, and those with a short
 //!   timeout, since a partition can block the heartbeats of an instance for that long.
-//! - **Ghosts of deregistered instances.** Once a node has stopped listing the instance it must not list it again, and
-//!   after a fault-free period no node may list it.
+//! - **Ghosts of deregistered instances** (a ghost is an instance that is listed although it should not exist). Once a
+//!   node has stopped listing the instance it must not list it again, and after a fault-free period no node may list
+//!   it.
 //!
 //!   Exceptions until then: a registration that the node had not received before it ended, since the registration and
 //!   the deregistration may arrive by different routes after a partition heals; a tombstone that was lost with its

@@ -21,7 +21,7 @@ use super::record::{
 };
 use crate::api::{Client, Outcome, Reply};
 
-/// Services to which the instances belong.
+/// Number of services to which the instances belong.
 pub const SERVICES: u32 = 4;
 
 /// Request timeout. It is the same as in SDKs, and longer than a node's timeout for forwarding a request.

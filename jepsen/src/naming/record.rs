@@ -46,7 +46,7 @@ pub enum EndReason {
 /// End of a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct RegistrationEnd {
-    /// Reason.
+    /// Why the registration ended.
     pub how: EndReason,
     /// When the end was requested. It cannot have taken effect before.
     pub asked: Micros,
@@ -65,7 +65,7 @@ pub struct Registration {
     pub instance: u32,
     /// Number of the service.
     pub service: u32,
-    /// Protocol.
+    /// Protocol of the registration.
     pub way: ClientProtocol,
     /// Index of the node that acknowledged the registration, or that was tried last.
     pub node: usize,
@@ -110,7 +110,7 @@ pub struct ObservedList {
     pub asked: Micros,
     /// When the response was read.
     pub answered: Micros,
-    /// Stamp of the list.
+    /// Version stamp of the list.
     pub stamp: i64,
     /// Instances in ascending order.
     pub hosts: Vec<ListedInstance>,
@@ -120,13 +120,13 @@ pub struct ObservedList {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum RequestKind {
-    /// Register.
+    /// Instance registration.
     Register,
     /// Heartbeat, or health check over gRPC.
     Beat,
-    /// Deregister.
+    /// Instance deregistration.
     Deregister,
-    /// List.
+    /// Instance list query.
     List,
 }
 
@@ -137,9 +137,9 @@ pub struct RecordedRequest {
     pub node: usize,
     /// Type of the request.
     pub what: RequestKind,
-    /// Protocol.
+    /// Protocol of the request.
     pub way: ClientProtocol,
-    /// When it was sent.
+    /// When the request was sent.
     pub asked: Micros,
     /// When the response arrived or the request timed out.
     pub answered: Micros,
@@ -150,7 +150,7 @@ pub struct RecordedRequest {
 /// A request for an instance that may be applied later, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct IndeterminateRequest {
-    /// The instance.
+    /// Number of the instance.
     pub instance: u32,
     /// When the client stopped waiting for the response.
     pub at: Micros,
@@ -163,11 +163,11 @@ pub struct Record {
     pub lives: BTreeMap<u32, Registration>,
     /// Lists and pushes.
     pub seen: Vec<ObservedList>,
-    /// Requests.
+    /// All recorded requests.
     pub asked: Vec<RecordedRequest>,
     /// Requests with an unknown outcome.
     pub doubts: Vec<IndeterminateRequest>,
-    /// Faults.
+    /// The faults that were injected.
     pub faults: Vec<FaultSpan>,
 }
 

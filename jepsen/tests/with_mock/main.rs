@@ -156,7 +156,7 @@ async fn lost_acknowledged_writes_are_detected() {
     assert_detects("lost acknowledgements", async |_| leader_kill("lost-ack").await).await;
 }
 
-/// The right mock, replaced by one with a bug.
+/// Upgrades from the correct mock to one with the given bug.
 async fn run_upgrade(bug: &str) -> Report {
     let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
     let plan = upgrade::Plan {

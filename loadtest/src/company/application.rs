@@ -86,7 +86,7 @@ impl Default for PhaseStats {
 }
 
 impl Company {
-    /// `http` are the HTTP addresses of the nodes.
+    /// Creates the applications. `http` are the HTTP addresses of the nodes.
     pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
         let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
         let application = |_| {

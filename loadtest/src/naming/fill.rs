@@ -64,7 +64,7 @@ pub struct FillPlan {
     pub addresses: Vec<String>,
     /// Process IDs of the nodes.
     pub pids: Vec<u32>,
-    /// Protocol.
+    /// Protocol by which the instances are registered.
     pub over: RegistrationProtocol,
     /// Total number of instances.
     pub instances: u32,
@@ -105,7 +105,7 @@ fn service_name(service: u32) -> String {
 pub struct FillFigures {
     /// Name of the server.
     pub name: String,
-    /// `http` or `grpc`.
+    /// Registration protocol: `http` or `grpc`.
     pub over: String,
     /// Number of instances.
     pub instances: u32,

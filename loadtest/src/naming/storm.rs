@@ -71,7 +71,7 @@ pub struct StormFigures {
     pub seconds: f64,
     /// Number of pushes from the first restart until every subscriber had the complete list.
     pub pushes: u64,
-    /// Size of their JSON in bytes.
+    /// Total size of the pushed JSON, in bytes.
     pub pushed_bytes: u64,
     /// Number of pushes without any instance.
     pub empty: u64,

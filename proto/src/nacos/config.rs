@@ -97,7 +97,7 @@ requests! { "config";
     /// Server to client: a config that matches a pattern was created or deleted. Changes of its content are not
     /// reported.
     ConfigFuzzyWatchChangeNotifyRequest {
-        /// `dataId+group+namespace`.
+        /// Key of the config: `dataId+group+namespace`.
         group_key: Text<'a> = "groupKey",
         /// `ADD_CONFIG` or `DELETE_CONFIG`.
         change_type: Text<'a> = "changeType",
@@ -191,7 +191,7 @@ object! {
 object! {
     /// A config that a client with a fuzzy watch must add or delete.
     FuzzyWatchContext {
-        /// `dataId+group+namespace`.
+        /// Key of the config: `dataId+group+namespace`.
         group_key: Text<'a> = "groupKey",
         /// `ADD_CONFIG` or `DELETE_CONFIG`.
         changed_type: Text<'a> = "changedType",
@@ -203,7 +203,7 @@ object! {
     MetricsKey {
         /// `cacheData` or `snapshotData`.
         kind: Text<'a> = "type",
-        /// `dataId+group+tenant`.
+        /// Key of the config: `dataId+group+tenant`.
         key: Text<'a> = "key",
     }
 }

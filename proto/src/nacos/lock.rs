@@ -20,7 +20,7 @@ requests! { "lock";
         lock_type: Text<'a> = "lockType",
         /// The waiting owner.
         owner: Text<'a> = "owner",
-        /// `AVAILABLE`.
+        /// Type of the notification: `AVAILABLE`.
         notification_type: Text<'a> = "notificationType",
     }
 }

@@ -44,7 +44,7 @@ requests! { "naming";
         service_name: Text<'a> = "serviceName",
         /// Group of the service.
         group_name: Text<'a> = "groupName",
-        /// `batchRegisterInstance`.
+        /// Type of the operation: `batchRegisterInstance`.
         kind: Text<'a> = "type",
         /// The new instances, all ephemeral.
         instances: Vec<Instance<'a>> = "instances",
@@ -132,9 +132,9 @@ requests! { "naming";
 
     /// Server to client: a service that matches a pattern was created or deleted.
     NamingFuzzyWatchChangeNotifyRequest {
-        /// `FUZZY_WATCH_RESOURCE_CHANGED`.
+        /// Type of the notification: `FUZZY_WATCH_RESOURCE_CHANGED`.
         sync_type: Text<'a> = "syncType",
-        /// `namespace@@group@@service`.
+        /// Key of the service: `namespace@@group@@service`.
         service_key: Text<'a> = "serviceKey",
         /// `ADD_SERVICE` or `DELETE_SERVICE`.
         changed_type: Text<'a> = "changedType",
@@ -254,7 +254,7 @@ object! {
 object! {
     /// A service that a client with a fuzzy watch must add or delete.
     ServiceWatchContext {
-        /// `namespace@@group@@service`.
+        /// Key of the service: `namespace@@group@@service`.
         service_key: Text<'a> = "serviceKey",
         /// `ADD_SERVICE` or `DELETE_SERVICE`.
         changed_type: Text<'a> = "changedType",

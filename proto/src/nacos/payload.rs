@@ -21,9 +21,9 @@ pub const HEADERS_MAX: usize = 256;
 pub struct Payload {
     /// The entire protobuf message. The ranges below refer to it.
     bytes: Bytes,
-    /// Checked to be UTF-8.
+    /// Position of the type name, which was checked to be UTF-8.
     type_name: Range<usize>,
-    /// Checked to be UTF-8.
+    /// Position of the client's address, which was checked to be UTF-8.
     client_ip: Range<usize>,
     /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one wins.
     headers: Vec<(Range<usize>, Range<usize>)>,

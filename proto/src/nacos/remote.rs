@@ -100,9 +100,9 @@ object! {
         request_id: Option<Text<'a>> = "requestId",
         /// 200 means success. `success` is ignored, since the Go SDK sends false together with 200.
         result_code: i32 = "resultCode",
-        /// Only used for logging.
+        /// Error code of a failed push, only used for logging.
         error_code: i32 = "errorCode",
-        /// Only used for logging.
+        /// Error message of a failed push, only used for logging.
         message: Option<Text<'a>> = "message",
     }
 }

@@ -171,7 +171,7 @@ fn compaction_keeps_approximately_retained_bytes() {
     }
     log.persisted(Index(1_000));
     let cut = log.compaction_index(Index(900), retained).0;
-    // With 100 bytes per entry, a hundred entries remain before the limit, with the accuracy of one mark.
+    // With 100 bytes per entry, a hundred entries remain before the limit, with the accuracy of one size sample.
     assert!((798..=802).contains(&cut), "cut at {cut}");
     assert_eq!(log.compaction_index(Index(50), retained), Index(0));
 }

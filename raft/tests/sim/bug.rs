@@ -14,9 +14,9 @@ pub(crate) enum SimBug {
     NoDedup,
     /// R30: a wiped node keeps its previous incarnation.
     WipeKeepsIncarnation,
-    /// R43: a suspicion ends when the log reaches the mark again.
+    /// R43: the suspect state (possible data loss) ends when the log reaches the recorded fsync position again.
     SuspicionEndsAtMark,
-    /// R44: the mark is not lowered before a truncation below it.
+    /// R44: the recorded fsync position is not lowered before a truncation below it.
     MarkNotLowered,
     /// R48: deduplication treats all counters below the highest one as already applied.
     DedupByHighest,
@@ -24,7 +24,7 @@ pub(crate) enum SimBug {
     SessionReused,
     /// R50: a bootstrap node with an empty disk creates a second cluster next to the running one.
     FoundsTwice,
-    /// R51: a suspicion lasts for one boot only.
+    /// R51: the suspect state (possible data loss) does not survive a restart.
     SuspicionForgotten,
     /// R52: data in the page cache is treated as durable after a failed sync.
     CacheTrusted,

@@ -49,7 +49,7 @@ counters! {
     changes_committed,
     /// Nodes that detected corruption on their disk.
     suspicions_raised,
-    /// Suspicions cleared by a leader.
+    /// Suspect states (possible data loss) cleared by a leader.
     suspicions_cleared,
     /// Processes killed.
     kills,
@@ -59,7 +59,7 @@ counters! {
     blackouts,
     /// Crashes during a write that was not synced yet.
     crashes_in_flight,
-    /// Crashes between the sync of the log and the sync of the mark.
+    /// Crashes after the log was synced, but before the new fsync position was recorded.
     crashes_between_log_and_mark,
     /// Syncs that failed.
     failed_syncs,

@@ -1,10 +1,11 @@
-//! The simulated disk of a node: log, mark, snapshots and state tables. It follows rules 1-6 of "The log" in the
-//! design.
+//! The simulated disk of a node: log, mark (the recorded vote and fsync position), snapshots and state tables. It
+//! follows rules 1-6 of "The log" in the design.
 //!
 //! Persists wait in a queue, several are merged into one write, and the write is synced some time later. After a crash
 //! in between, the write may or may not be on disk (the scanner drops a torn last batch entirely, so a prefix of the
-//! queue survives), and so may the mark that follows it. A failed sync may leave the write visible in the page cache
-//! but missing from stable storage (R52). Bit rot truncates the log; either the scan detects it, or the mark does.
+//! queue survives), and so may the update of the fsync position that follows it. A failed sync may leave the write
+//! visible in the page cache but missing from stable storage (R52). Bit rot truncates the log; either the scan detects
+//! it, or the recorded fsync position reveals it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -99,7 +100,7 @@ impl Log {
     }
 }
 
-/// The mark file next to the log (rule 2).
+/// The file next to the log that records the vote and the last fsynced entry (rule 2).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mark {
     /// Term and vote; its `commit` is not used.
@@ -142,7 +143,7 @@ pub(crate) enum Completion {
 pub(crate) struct Opened {
     pub(crate) identity: Identity,
     pub(crate) recovered: Recovered,
-    /// Opening the disk made the node suspect.
+    /// Whether opening the disk revealed possible data loss, which made the node suspect.
     pub(crate) newly_suspect: bool,
 }
 
@@ -166,20 +167,20 @@ pub(crate) struct Disk {
     pub(crate) poisoned: bool,
     /// Contents of stable storage, if it lags behind the page cache after a failed sync.
     behind: Option<Box<StableStorage>>,
-    /// The scanner sees a hole.
+    /// Whether the journal scan at startup will find a gap in the log.
     scanned_damage: bool,
-    /// Corruption was injected, so a suspicion is justified.
+    /// Whether corruption was injected, so that the node is right to suspect data loss.
     pub(crate) damaged: bool,
     /// End of the log before it lost entries without leaving evidence on this disk.
     lost: Option<EntryId>,
-    /// The write being completed makes this node suspect. Messages that waited for this write were created before the
-    /// suspicion.
+    /// Whether the write being completed marks this node as suspect (possible data loss). Messages that waited for this
+    /// write were created before that.
     pub(crate) is_raising: bool,
     /// The snapshot before the newest one, while that one is not synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
-    /// A suspect node that loses more data renews its suspicion with the current boot number. Without this, the leader
-    /// has to distrust every boot of a suspect node.
+    /// Whether a suspect node that loses more data renews its suspect state with the current boot number (restart
+    /// counter). Without this, the leader has to distrust a suspect node after every restart.
     pub(crate) renews_suspicion: bool,
 }
 
@@ -201,7 +202,7 @@ impl Disk {
         }
     }
 
-    /// The disk of a bootstrap node: configuration entry 1 in term 1, and the mark.
+    /// The disk of a bootstrap node: configuration entry 1 in term 1, with its recorded fsync position.
     pub(crate) fn bootstrapped(entry: &Entry, bug: Option<SimBug>) -> Disk {
         let mut disk = Disk::empty(bug);
         disk.log.append(entry);
@@ -235,8 +236,8 @@ impl Disk {
         true
     }
 
-    /// Rule 2: before a batch that truncates at or below the mark, or an install that discards entries
-    /// up to it, a lower mark is written and synced first.
+    /// Rule 2: before a batch that truncates at or below the recorded fsync position, or an install that discards
+    /// entries up to it, a lower position is written and synced first.
     fn lower_mark(&mut self, count: usize) {
         for persist in self.queue.iter().take(count) {
             if let Some(meta) = &persist.reset_to {
@@ -247,7 +248,7 @@ impl Disk {
                 .truncate_from
                 .filter(|from| *from <= self.mark.synced.index)
             {
-                // An index below the base is covered by it.
+                // An index below the log base is covered by the base.
                 let stays = self.log.at(from.prev()).map_or(self.log.base.id, |at| at.id);
                 self.mark.synced = stays;
             }
@@ -393,7 +394,8 @@ impl Disk {
         self.behind.as_ref().map_or(&self.log, |platter| &platter.log)
     }
 
-    /// The term and vote that survive a power cut. Both the log and the mark store them (rule 3).
+    /// The term and vote that survive a power cut. They are stored both in the log and with the recorded fsync position
+    /// (rule 3).
     pub(crate) fn durable_vote(&self) -> HardState {
         self.behind
             .as_ref()
@@ -510,7 +512,7 @@ impl Disk {
     // ---- crashes and corruption --------------------------------------------------------------------
 
     /// Crashes the process. With `power`, unsynced data is lost too. Returns whether a write was in progress, and
-    /// whether the crash happened between the log and the mark.
+    /// whether the crash happened between syncing the log and recording the fsync position.
     pub(crate) fn crash(&mut self, power: bool, dice: &mut SeededRng) -> (bool, bool) {
         let in_flight = self.flight.is_some() || !self.queue.is_empty();
         let mut between = false;
@@ -568,9 +570,9 @@ impl Disk {
         }
     }
 
-    /// Destroys part of the log. If `seen`, the scanner detects the hole. Otherwise the log is cleanly truncated below
-    /// the mark, so that only the mark reveals the loss (a loss above the mark is undetectable, which is a known
-    /// limitation).
+    /// Destroys part of the log. If `seen`, the scanner detects the gap. Otherwise the log is cleanly truncated below
+    /// the recorded fsync position, so that only this position reveals the loss (a loss above it is undetectable, which
+    /// is a known limitation).
     pub(crate) fn rot(&mut self, dice: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
@@ -584,7 +586,7 @@ impl Disk {
         self.log.truncate_from(Index(from));
         self.scanned_damage |= seen;
         self.damaged = true;
-        // The term and vote in the log may be rolled back too; the mark still has them.
+        // The term and vote in the log may be rolled back too; the separate record (`Mark`) still has them.
         if dice.one_in(2) {
             self.hard_state = HardState {
                 term: self.log.last().id.term,
@@ -595,10 +597,10 @@ impl Disk {
         true
     }
 
-    /// Truncates the log and rolls back the mark with it, as if the last batch had been corrupted, so that the loss is
-    /// locally undetectable. Applied entries are kept, because log and state would otherwise be inconsistent. The
-    /// newest membership is kept too: with an older one in which it is the only voter, a node would elect itself, and
-    /// no core could prevent that. Returns whether any entries could be removed.
+    /// Truncates the log and rolls back the recorded fsync position with it, as if the last batch had been corrupted,
+    /// so that the loss is locally undetectable. Applied entries are kept, because log and state would otherwise be
+    /// inconsistent. The newest membership is kept too: with an older one in which it is the only voter, a node would
+    /// elect itself, and no core could prevent that. Returns whether any entries could be removed.
     pub(crate) fn shorten(&mut self, dice: &mut SeededRng) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
@@ -628,7 +630,7 @@ impl Disk {
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
-    /// Returns whether a suspicion is justified.
+    /// Returns whether the disk has lost data, so that the node is right to be suspect.
     pub(crate) fn has_lost_data(&self) -> bool {
         self.damaged || self.lost.is_some()
     }
@@ -695,8 +697,8 @@ impl Disk {
         self.hard_state.commit = self.hard_state.commit.min(last.index);
     }
 
-    /// Completes a log reset that the mark announced but a crash interrupted. Only in this case may a snapshot
-    /// substitute for the entry in the mark. A snapshot that the node created itself and that happens to cover the
+    /// Completes a log reset that was recorded as pending but interrupted by a crash. Only in this case may a snapshot
+    /// substitute for the last fsynced entry. A snapshot that the node created itself and that happens to cover the
     /// entry does not: a log that has lost this entry may also have lost everything acknowledged since.
     fn finish_reset(&mut self) {
         let Some(announced) = self
@@ -721,8 +723,8 @@ impl Disk {
             entries: VecDeque::new(),
         };
         self.base_configuration = Arc::new(meta.configuration.clone());
-        // Corruption that only the mark would have revealed is discarded with the old log: all acknowledged entries
-        // precede the snapshot.
+        // Corruption that only the recorded fsync position would have revealed is discarded with the old log: all
+        // acknowledged entries precede the snapshot.
         self.damaged = self.scanned_damage;
         if self.machine.applied.id.index < meta.last.index {
             assert!(self.install(&meta));
@@ -747,7 +749,8 @@ impl Disk {
         assert!(self.install(&meta));
     }
 
-    /// Applies rule 5. Returns whether the node has just become suspect.
+    /// Updates the suspect state (possible data loss) according to rule 5. Returns whether the node has just become
+    /// suspect.
     fn update_suspicion(&mut self) -> bool {
         let mark = self.mark.synced;
         let held = mark.index < self.log.base.id.index || self.holds(mark);

@@ -18,7 +18,8 @@ pub(crate) const WINDOW: u64 = 16;
 /// Maximum number of keys.
 pub(crate) const KEYS_MAX: usize = 4;
 
-/// Unique ID of an operation: the node, its incarnation and boot, and a per-boot counter.
+/// Unique ID of an operation: the node, its incarnation, its boot number (restart counter), and a counter within that
+/// run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct OpId {
     pub(crate) node: u64,
@@ -30,7 +31,8 @@ pub(crate) struct OpId {
 /// A command of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    /// Opens the session of (incarnation, boot) and closes an earlier one of that node.
+    /// Opens the session for this incarnation and boot number (restart counter), and closes an earlier session of that
+    /// node.
     Open(OpId),
     /// Writes a key. The state machine identifies the write by `op`. The oracle uses `stamp`, which is unique even if
     /// the runtime assigns operation IDs incorrectly.

@@ -25,8 +25,9 @@ pub(crate) struct Node {
     pub(crate) disk: Disk,
     /// A backup: an earlier copy of the entire data directory.
     pub(crate) copy: Option<Box<Disk>>,
-    /// The commit index when the node became suspect. It counts again only when it has all entries up to this index.
-    /// (Entries that it loses while suspect were never counted as acknowledged.)
+    /// The commit index when the node detected possible data loss and became suspect. It counts towards quorums again
+    /// only when it has all entries up to this index. (Entries that it loses while suspect were never counted as
+    /// acknowledged.)
     pub(crate) lost_at: Index,
     /// The running process; `None` while it is down.
     pub(crate) process: Option<Process>,
@@ -87,7 +88,7 @@ pub(crate) enum SessionState {
         asked_us: Option<u64>,
     },
     Open,
-    /// Closed by another node. No more writes are possible in this boot.
+    /// Closed by another node. No more writes are possible until this node restarts.
     Closed,
 }
 
@@ -104,7 +105,8 @@ pub(crate) struct PendingWrite {
 /// The part of the runtime that proposes client writes. Manages sessions, operation IDs and retries.
 #[derive(Clone, Debug)]
 pub(crate) struct Proposer {
-    /// Node, incarnation and boot of the session; the counter is the next free one.
+    /// The next operation ID: node, incarnation and boot number (restart counter) of the session, and the next free
+    /// counter.
     pub(crate) next: OpId,
     life: u64,
     pub(crate) session: SessionState,
@@ -215,7 +217,7 @@ impl Node {
         ]
     }
 
-    /// Returns whether the node is not suspect and has no undetected data loss.
+    /// Returns whether the node has no data loss, detected or undetected.
     pub(crate) fn is_clean(&self) -> bool {
         self.disk.mark.suspicion.is_none() && !self.disk.damaged
     }

@@ -57,7 +57,7 @@ pub(crate) struct Plan {
     pub(crate) fifo: bool,
     pub(crate) drop_ppm: u32,
     pub(crate) duplicate_ppm: u32,
-    /// Whether a suspect node that loses more data renews its suspicion.
+    /// Whether a node that is already suspected of data loss renews that state when it loses more data.
     pub(crate) renews_suspicion: bool,
     /// Whether the transport rejects a peer with an unexpected incarnation (R33). Otherwise the core alone must
     /// distinguish incarnations.
@@ -71,7 +71,7 @@ pub(crate) struct Plan {
     pub(crate) sync_fail_ppm: u32,
     /// Maximum number of persists merged into one sync.
     pub(crate) fold_max: usize,
-    /// Probability that the mark advances to the end of the log after a sync, in parts per million.
+    /// Probability that the recorded fsync position advances to the end of the log after a sync, in parts per million.
     pub(crate) mark_raise_ppm: u32,
     pub(crate) apply_max_us: u64,
     /// Whether installing a snapshot takes at least 30 election timeouts, while writes continue.

@@ -56,7 +56,7 @@ impl World {
         };
         match process.proposer.session {
             SessionState::Closed => {
-                // The operator restarts the node, because a new boot can open a new session.
+                // The operator restarts the node, because a restarted node can open a new session.
                 if self.dice.one_in(20) {
                     self.stop(at, false)
                 } else {
@@ -175,7 +175,7 @@ impl World {
         self.oracle.once.check_acknowledged(write.stamp)
     }
 
-    /// [`SimBug::SessionReused`]: the new boot reuses the session of the first boot, with the counter reset to 0.
+    /// [`SimBug::SessionReused`]: the restarted node reuses the session of its first run, with the counter reset to 0.
     pub(crate) fn reuse_session(&mut self, at: usize) {
         if self.plan.bug != Some(SimBug::SessionReused) {
             return;

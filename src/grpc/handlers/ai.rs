@@ -70,7 +70,8 @@ fn object(parameter: &'static str, json: &Json<'_>) -> Result<Object, Failure> {
     Ok(ai::object(parameter, value.get())?)
 }
 
-/// A lagging node would return "not found" for resources that it has not replicated yet.
+/// Checks that this node has caught up. A lagging node would return "not found" for resources that it has not
+/// replicated yet.
 async fn ready_to_read(call: &Call) -> Result<(), Failure> {
     call.services().ai.wait_until_ready().await?;
     Ok(call.services().cluster.readiness.check_not_lagging()?)

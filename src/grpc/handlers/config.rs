@@ -20,7 +20,7 @@ use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
-/// All rows for configs.
+/// The handler table entries for config requests.
 pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
     ROWS.iter().chain(BORROWING_ROWS).chain(listen::ROWS)
 }
@@ -46,7 +46,8 @@ fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
         let id = request.request_id.clone();
         let without_config = match read(&call, &request).await {
             Ok(Some(reading)) => return with_content(&call, &reading, &request).await,
-            // A client that gets "not found" deletes its local copy, so this node must be certain.
+            // A client that gets "not found" deletes its cached config, so only a node that has caught up may send that
+            // response.
             Ok(None) if !call.node_is_current() => Err(Failure::starting()),
             Ok(None) => Ok(ConfigQueryResponse::failed(
                 code::CONFIG_NOT_FOUND,
@@ -93,8 +94,8 @@ async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Se
     if is_linearizable {
         services.configs.catch_up().await?;
     }
-    // Called before the config is read. So a change in between causes a notification, and does not count as already
-    // read.
+    // The read is recorded before the config is fetched, so that a change in between causes a notification and does not
+    // count as already read.
     let reports_late = listen::record_read(call, &key);
     let reading = services.configs.read(&key, tag, &client(call));
     if reports_late && let Some(reading) = &reading {
@@ -136,8 +137,8 @@ fn found(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     }
 }
 
-/// Clients since 3.3 send the MD5 of their copy. If it is current, the content is omitted from the response, and the
-/// client combines the remaining fields with its copy.
+/// Clients since 3.3 send the MD5 of their cached content. If it is current, the content is omitted from the response,
+/// and the client combines the remaining fields with its cached content.
 fn not_modified(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         content: None,

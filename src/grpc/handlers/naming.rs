@@ -29,7 +29,7 @@ const SERVICE_INFO: &str = "serviceInfo";
 /// Maximum number of services on a page.
 const PAGE_MAX: i32 = 500;
 
-/// All rows for naming.
+/// The handler table entries for naming requests.
 pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
     ROWS.iter().chain(reading::ROWS)
 }
@@ -190,7 +190,8 @@ async fn list<'a>(
 }
 
 /// Fails while this node does not have all instances yet. Clients would treat an incomplete list as authoritative and
-/// drop the other instances, whereas they retry after an error. If only the log is missing, waits briefly.
+/// drop the other instances, whereas they retry after an error. If the node only has to catch up with the Raft log,
+/// waits briefly.
 pub(super) async fn ready(call: &Call) -> Result<(), Failure> {
     ready_when(call, |services| services.naming.registry.is_ready()).await
 }

@@ -306,7 +306,7 @@ async fn incomplete_request_bytes_are_limited_per_connection() {
     assert_eq!(other.health().await.codes(), (200, 0));
 }
 
-/// The two halves of a setup.
+/// A `ConnectionSetupRequest` message, split into two halves.
 fn halves(bytes: usize) -> (Bytes, Bytes) {
     let whole = framed(&vec![0xff; bytes], false);
     let half = whole.len() / 2;
@@ -330,7 +330,7 @@ async fn incomplete_stream_message_is_counted_and_times_out() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         assert!(whole_room(), "a message that is whole is not kept");
     }
-    // This time it does not arrive in time, although single bytes still do.
+    // This time the message is not complete before the timeout, although single bytes keep arriving.
     let waited = Instant::now();
     stream.raw(first).await.unwrap();
     for byte in 0..3 {

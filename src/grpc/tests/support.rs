@@ -132,13 +132,13 @@ async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<Confi
     })
 }
 
-/// Takes one second.
+/// A publish handler that takes one second.
 async fn publish<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigPublishResponse<'a>, Failure> {
     tokio::time::sleep(Duration::from_secs(1)).await;
     Ok(ConfigPublishResponse::ok())
 }
 
-/// Fails in the way that the Data ID specifies.
+/// A remove handler that fails in the way that the Data ID specifies.
 async fn remove<'a>(
     _: &'a Call,
     request: ConfigRemoveRequest<'a>,

@@ -31,7 +31,8 @@ fn oidc_login(call: Call<'_>) -> Result<HandlerOutput> {
     let callback = callback(&call)?;
     let page = call.params.get("page").unwrap_or("/").to_owned();
     if call.params.get("here").is_none() {
-        // The provider always redirects back to this address, so the cookie must be set for it.
+        // The provider always redirects back to the configured callback URL, so the cookie must be set for that
+        // address.
         let own = CALLBACKS.iter().find_map(|path| callback.strip_suffix(path));
         let page: String = form_urlencoded::byte_serialize(page.as_bytes()).collect();
         let there = format!(

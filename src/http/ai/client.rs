@@ -34,7 +34,8 @@ fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
-            // rnacos only: changes can be dry runs and proposals. A node of version 0.3 would apply them immediately.
+            // An rnacos extension: changes can be sent as dry runs and proposals. A node of version 0.3 would apply
+            // them immediately.
             "releaseRoutes": call.services.configs.releases.is_supported_by_all_nodes(),
         },
     }))

@@ -54,7 +54,7 @@ pub(super) fn named(call: &Call<'_>) -> Result<Key> {
     key(kind, &namespace(call)?, required(&call.params, parameter)?)
 }
 
-/// Reads `PUBLIC` or `PRIVATE`.
+/// Parses a scope: true for `PUBLIC`, false for `PRIVATE`.
 pub(super) fn is_public(scope: &str) -> Result<bool> {
     match scope.trim().to_ascii_uppercase().as_str() {
         "PUBLIC" => Ok(true),

@@ -298,7 +298,8 @@ fn registry_json(server: &Object) -> Value {
     })
 }
 
-/// Addresses at which clients reach the server: those that its `server.json` names, those of a gateway, or else its own.
+/// Addresses at which clients reach the MCP server: those in its `server.json`, those of a gateway, or else its own
+/// endpoints.
 fn remotes(server: &Object) -> Vec<Value> {
     if let named @ [_, ..] = list(server, "remotes") {
         return named.to_vec();
@@ -308,7 +309,7 @@ fn remotes(server: &Object) -> Vec<Value> {
     let kind = match protocol {
         Some("mcp-sse") => "sse",
         Some("mcp-streamable") => "streamable-http",
-        // Other protocols are not MCP.
+        // Other protocols are not MCP transports.
         _ => return Vec::new(),
     };
     let endpoints = if front.is_empty() {

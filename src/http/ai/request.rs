@@ -43,7 +43,7 @@ pub(super) use twins;
 /// The response to a successful change.
 pub(super) const OK: &str = "ok";
 
-/// A parameter that is not blank.
+/// Returns the value of a parameter, unless it is missing or blank.
 pub(super) fn given<'p>(params: &'p Params<'_>, name: &str) -> Option<&'p str> {
     params.get(name).filter(|text| !text.trim().is_empty())
 }

@@ -177,7 +177,7 @@ fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
 /// `/smartReloadCluster`: moves clients from heavily loaded nodes to lightly loaded ones.
 fn balance(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
-    // The maintainer client of Nacos uses the second name.
+    // The maintainer client of Nacos sends `loaderFactorStr`.
     let factor = call.params.any(&["loaderFactor", "loaderFactorStr"]);
     let factor = match factor.map(str::trim) {
         None | Some("") => FACTOR,

@@ -35,7 +35,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       report;
 };
 
-/// `logName` and `logLevel`, as parameters or in a JSON body.
+/// Sets a log level from `logName` and `logLevel`, given as parameters or in a JSON body.
 fn set_level(call: &Call<'_>) -> Result<(String, String)> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
@@ -54,11 +54,11 @@ fn set_level(call: &Call<'_>) -> Result<(String, String)> {
 
 fn log_v1(call: Call<'_>) -> Result<HandlerOutput> {
     set_level(&call)?;
-    // As recorded from Nacos.
+    // Nacos responds with the text `200`.
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
 
-/// API v3 describes missing parameters of these operations instead of naming them.
+/// The error for a missing parameter. For these operations, API v3 describes the parameter instead of naming it.
 fn missing(what: &'static str) -> Error {
     Error::Missing { name: what, kind: "" }
 }
@@ -189,7 +189,7 @@ fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
     Err(membership_change_unsupported())
 }
 
-/// Nacos rejects this request as well.
+/// Rejects a request to remove members, as Nacos does.
 fn leave(call: Call<'_>) -> Result<HandlerOutput> {
     let verb = match call.route.verb.as_str() {
         "POST" => String::new(),

@@ -109,7 +109,7 @@ fn node_filter(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool +
     })
 }
 
-/// This server has no plugins.
+/// Lists the plugins. This server has none.
 fn plugins(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(Vec::<()>::new())
 }
@@ -163,7 +163,7 @@ fn state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.server_state())
 }
 
-/// Without the usual envelope, as recorded from Nacos.
+/// The server state for consoles. As in Nacos, the response does not have the usual envelope.
 fn state_of_console(call: Call<'_>) -> Result<HandlerOutput> {
     let mut state = call.services.server_state();
     // Nacos 3.2 consoles expect this value.

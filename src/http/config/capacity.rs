@@ -20,7 +20,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/admin/cs/capacity" OperatorWrite Leader  V3       set_v3;
 };
 
-/// A result of v1. The code is also the HTTP status.
+/// Builds an API v1 response with a result code, which is also the HTTP status.
 fn coded_v1(code: u16, message: Option<&str>, data: Value) -> Reply {
     let status = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let code = code.into();

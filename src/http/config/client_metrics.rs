@@ -50,13 +50,13 @@ fn of_cluster(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn reports_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
     match dialect {
-        // Unlike other JSON below `/v1/cs`, this has no charset.
+        // Unlike other JSON responses below `/v1/cs`, this one has no charset in its content type.
         Dialect::V1Config => reply::json(JSON, &reports),
         _ => dialect.reply(reports),
     }
 }
 
-/// API v3 only reports about one config.
+/// Checks that the request names a config, because API v3 only reports about a single config.
 fn check_names(params: &Params<'_>) -> Result<()> {
     let name = names::config(params);
     let ip = params.get("ip").ok_or(Error::missing("ip"))?;

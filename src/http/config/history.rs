@@ -136,7 +136,7 @@ pub(super) fn each_config(
     })
 }
 
-/// `ConfigHistoryInfo`
+/// A history row in the Nacos format (`ConfigHistoryInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct RowJson {
@@ -160,7 +160,7 @@ struct RowJson {
 }
 
 impl RowJson {
-    /// Lists have no content and no MD5, as recorded from Nacos.
+    /// Converts a history row. As in Nacos, rows in lists have no content and no MD5.
     fn of(row: &History, whole: bool, spelling: NamespaceSpelling) -> RowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let publish_type = if row.variant == VersionSelector::Formal {
@@ -190,12 +190,13 @@ impl RowJson {
     }
 }
 
-/// Padded with spaces: the Java server stores it in a CHAR(10) column, and its console trims it.
+/// The operation type of a row, padded with spaces: the Java server stores it in a CHAR(10) column, and its console
+/// trims it.
 pub(super) fn operation(row: &History) -> String {
     format!("{:<10}", row.operation.as_str())
 }
 
-/// `ConfigInfoWrapper`
+/// A config in the Nacos format (`ConfigInfoWrapper`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ConfigJson<'a> {

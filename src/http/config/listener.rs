@@ -64,7 +64,7 @@ fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
     // difference.
     let text = form::decode(text.as_bytes()).map_err(|_| invalid_probe())?;
     let Some(entries) = entries(&text)? else {
-        // This error comes from a filter of the Java server, as recorded.
+        // The Java server returns this error from a servlet filter; the format is the same here.
         let path = request.uri.path();
         let status = StatusCode::INTERNAL_SERVER_ERROR;
         return Ok(HandlerOutput::Ready(reply::spring_error(
@@ -304,7 +304,7 @@ fn address<'a>(params: &'a Params<'_>) -> Result<&'a str> {
     params.get("ip").ok_or(Error::missing("ip"))
 }
 
-/// `dataId+group[+tenant]`
+/// Maps configs to their MD5s, keyed by the Nacos group key `dataId+group[+tenant]`.
 fn group_keys(found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>) -> BTreeMap<String, String> {
     found
         .map(|(key, seen)| {

@@ -135,8 +135,8 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// `action`: `approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`, with `id`, `revision`, and for some `text` or
-/// `atMs`.
+/// Applies an `action` to a proposal: `approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`. The other
+/// parameters are `id`, `revision` and, for some actions, `text` or `atMs`.
 fn decide(call: Call<'_>) -> Result<HandlerOutput> {
     apply_proposal_edit(&call, decision(&call)?)
 }

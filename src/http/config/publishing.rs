@@ -15,8 +15,8 @@ use engine::error::Result;
 pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let content = call.params.take("content");
     let (caller, request, params) = (call.immediate_caller()?, call.request, &call.params);
-    // Nacos reads these two from headers. They are also accepted as parameters, which are easier to send and used by
-    // clients of r-nacos.
+    // Nacos reads these two values from headers. They are also accepted as parameters, which are easier to send and
+    // used by clients of r-nacos.
     let header_or = |name: &str| {
         request
             .header(name)
@@ -59,7 +59,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
 /// The gray version in a publish request, if there is one.
 pub(super) fn variant<'a>(params: &'a Params<'_>) -> Result<Option<NewGray<'a>>> {
     let given = |name| params.get(name).map(str::trim).filter(|text| !text.is_empty());
-    // Tools of Nacos 3.2 send either name of the rule.
+    // Nacos 3.2 tools send the rule under either of two parameter names.
     let of_nacos = given("grayMatchRuleExp");
     let (Some(name), Some(expression)) = (given("grayName"), of_nacos.or(given("grayRuleExp"))) else {
         return Ok(None);

@@ -116,7 +116,8 @@ pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<Entr
     reject_uncertain_not_found(services, services.configs.detail(key)?)
 }
 
-/// A client that receives "not found" deletes its local copy of the config, so that response must be certain.
+/// Rejects a "not found" result that this node cannot be sure of, because a client that receives it deletes its cached
+/// config.
 fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(

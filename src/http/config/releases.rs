@@ -82,7 +82,7 @@ pub(super) enum ReleaseOutcomeJson {
     Released(ReleaseResult),
 }
 
-/// The steps for the changes in a request.
+/// Converts the changes in a request into the steps of a release.
 pub(super) fn steps(call: &Call<'_>, changes: &[NamespacedChangeJson], caller: &Caller) -> Result<Release> {
     let mut release = Release::default();
     for NamespacedChangeJson {

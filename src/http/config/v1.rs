@@ -1,5 +1,5 @@
-//! `/v1/cs/configs`: one path for many operations, which differ in marker parameters (nacos-protocol.md, "Configs over
-//! HTTP").
+//! `/v1/cs/configs`: one path for many operations, which are selected by query parameters (nacos-protocol.md, "Configs
+//! over HTTP").
 
 use http::StatusCode;
 use serde::Serialize;
@@ -30,7 +30,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v2/cs/config/searchDetail" ConfigList       Log     V2       search_by_content;
 };
 
-/// GET: reads a config, unless a marker requests a list, the details, or the beta version.
+/// GET: reads a config, unless a query parameter requests a list, the details, or the beta version.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     if let Some(form) = names::export(&call.params) {
         return transfer::archive(&call, form);
@@ -67,7 +67,7 @@ fn config_reply(reading: Option<ServedVersion>) -> Reply {
     }
 }
 
-/// POST: publishes a config, unless a marker requests an import or copies.
+/// POST: publishes a config, unless a query parameter requests an import or a clone.
 fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     if call.params.get("import") == Some("true") {
         return transfer::import(call);
@@ -186,7 +186,7 @@ impl ItemJson<'_> {
             data_id: entry.key.data_id(),
             group: entry.key.group(),
             content: String::from_utf8_lossy(&entry.content),
-            // Null in lists, as recorded from Nacos.
+            // As in Nacos, the MD5 is null in lists.
             md5: None,
             encrypted_data_key: (columns.key || !key.is_empty()).then_some(key),
             tenant: spelling.of(&entry.key),
@@ -196,7 +196,7 @@ impl ItemJson<'_> {
     }
 }
 
-/// `ConfigAllInfo`
+/// All details of a config, in the Nacos format (`ConfigAllInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct DetailJson<'a> {
@@ -229,7 +229,7 @@ impl<'a> DetailJson<'a> {
     }
 }
 
-/// `ConfigAdvanceInfo`
+/// The advanced attributes of a config, in the Nacos format (`ConfigAdvanceInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct AdvanceJson<'a> {
@@ -272,7 +272,7 @@ impl<'a> From<&'a EntryWithAuthor> for AdvanceJson<'a> {
     }
 }
 
-/// `ConfigInfo4Beta`
+/// A beta version, in the Nacos format (`ConfigInfo4Beta`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct GrayJson<'a> {

@@ -93,7 +93,7 @@ fn detail(detail: &EntryWithAuthor) -> Value {
         Value::Object(fields) => Some(fields),
         _ => None,
     });
-    // Nacos does not have these two here, so they only appear if they have a value.
+    // Nacos does not return these two fields here, so they only appear if they have a value.
     let is_shown =
         |(name, value): &(String, Value)| !matches!(name.as_str(), "use" | "effect") || !value.is_null();
     Value::Object(fields.flatten().filter(is_shown).collect())
@@ -111,7 +111,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// POST: publishes.
+/// POST: publishes a config.
 pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     call.config()?;
     if call
@@ -337,7 +337,7 @@ struct ReadJson<'a> {
     error_code: u16,
     message: Option<()>,
     request_id: Option<()>,
-    /// Omitted for large content, which is added pre-encoded.
+    /// The content of the config. Omitted if it is large, because large content is added pre-encoded.
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<std::borrow::Cow<'a, str>>,
     encrypted_data_key: &'a str,

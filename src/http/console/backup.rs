@@ -99,7 +99,7 @@ fn scheduled_backups(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(ScheduledBackupsJson { node, plan, last })
 }
 
-/// A backup as in r-nacos: `token` must equal the one in the settings.
+/// Downloads a backup through the r-nacos route. `token` must equal the backup token in the settings.
 fn with_token(call: Call<'_>) -> Result<HandlerOutput> {
     let given = call.params.get("token").unwrap_or_default();
     if !call.services.operation.backups.accepts(given) {

@@ -32,7 +32,8 @@ const NAMES: [(&str, ContentComparison); 5] = [
     ("unknown", ContentComparison::Unknown),
 ];
 
-/// `withText=true` adds the contents of configs that differ between namespaces.
+/// Compares the configs of several namespaces. `withText=true` adds the contents of configs that differ between
+/// namespaces.
 fn stages(call: Call<'_>) -> Result<HandlerOutput> {
     let page = page_v3(&call.params)?;
     let with_text = call.params.flag("withText")?.unwrap_or(false);
@@ -91,7 +92,7 @@ fn stages(call: Call<'_>) -> Result<HandlerOutput> {
     schemars(rename = "EnvironmentComparison")
 )]
 pub(super) struct EnvironmentsJson<'a, Configs> {
-    /// In the order of the cells.
+    /// The namespace IDs, in the same order as the cells of each row.
     namespaces: Vec<&'a str>,
     same: usize,
     differing: usize,
@@ -130,7 +131,7 @@ struct EnvironmentCellJson<'a> {
     content: Option<Cow<'a, str>>,
 }
 
-/// `room` is the remaining budget for contents, in bytes.
+/// Renders one config row as JSON. `room` is the remaining budget for contents, in bytes.
 fn config<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
     let agreement = row.comparison();
     let state = NAMES.iter().find(|(_, one)| *one == agreement);

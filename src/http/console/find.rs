@@ -126,7 +126,7 @@ pub(super) struct FoundConfigJson<'a> {
     content: Option<Cow<'a, str>>,
 }
 
-/// `room` is the remaining budget for contents, in bytes.
+/// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
 fn config<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
     let (entry, key) = (&hit.entry, &hit.entry.key);
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(TEXT_BYTES_MAX);

@@ -27,7 +27,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site;
 };
 
-/// Maximum size of a request that writes the sync base.
+/// Maximum size of a request that writes the sync base (the state of each item at the last sync).
 const BASE_BYTES_MAX: usize = 4 << 20;
 
 /// The current sync and its progress; `null` if there is none.
@@ -35,7 +35,7 @@ fn status(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
 
-/// The sync base, as a list of [`Row`]s.
+/// Returns the sync base (the state of each item at the last sync), as a list of [`Row`]s.
 fn base(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| {
         let base = services.migration.follow.base()?;
@@ -46,7 +46,8 @@ fn base(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The body is a JSON list of [`Row`]s, which are stored or removed.
+/// Updates the sync base (the state of each item at the last sync). The body is a JSON list of [`Row`]s, which are
+/// stored or removed.
 fn store_base(call: Call<'_>) -> Result<HandlerOutput> {
     if call.request.body.len() > BASE_BYTES_MAX {
         return Err(Error::Invalid(format!(
@@ -64,7 +65,8 @@ fn store_base(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Moves the entries of the IDs in `aliases`, separated by commas, to the registry at the address `source`.
+/// Moves the sync base entries of the comma-separated registry IDs in `aliases` to the registry at the address
+/// `source`.
 fn merge_bases(call: Call<'_>) -> Result<HandlerOutput> {
     let registry = RegistryId::of(call.params.get("source").ok_or(Error::missing("source"))?);
     let aliases = call.params.get("aliases").ok_or(Error::missing("aliases"))?;
@@ -88,10 +90,12 @@ fn begin(call: Call<'_>) -> Result<HandlerOutput> {
     call.done_after(async move { parts.begin(task, options, &caller).await }, true)
 }
 
-/// Parameters: `url`, and optionally `remoteUser`, `remotePassword`, `decrypt`, `configs` (`theirs` or `ours`: the side
-/// that wins), comma-separated `namespaces`, `takeOver` and `ignoreBase`. With `readOnly=true`, the remote registry is
-/// another site, and this cluster gets read-only copies of these namespaces. Version 0.3 named the credentials
-/// `username` and `password`, which are also tried as credentials for this server.
+/// Parses a sync task. `url` is required. Optional parameters: `remoteUser` and `remotePassword`; `decrypt`; `configs`
+/// (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver` (replace another cluster that is
+/// syncing with the registry); `ignoreBase` (ignore the state recorded by earlier imports, exports and syncs);
+/// `readOnly` (the remote registry is another site, and this cluster gets read-only replicas of the namespaces).
+/// `username` and `password` (version 0.3) are aliases for the remote credentials, and are also used to authenticate
+/// the request.
 fn task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
@@ -155,7 +159,7 @@ fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Information that another site needs before it copies from this one.
+/// Returns the information that another site needs before it replicates from this cluster.
 fn site(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.migration.follow.site())
 }

@@ -76,7 +76,7 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Parameters: `policy`, `ignoreBase` and `dryRun`.
+/// Parses the import options from the parameters `policy`, `ignoreBase` and `dryRun`.
 fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<ImportOptions> {
     let overwrites = match call.params.get("policy").map(str::trim).unwrap_or_default() {
         "" | "SKIP" => false,

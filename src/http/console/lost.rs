@@ -88,7 +88,7 @@ fn lost_json(lost: &LostService, configs: &VisibilityFilter) -> LostServiceJson 
     }
 }
 
-/// Losses since `fromMs`, including those that have ended.
+/// Lists the periods since `fromMs` in which a service had lost all instances, including those that have ended.
 fn losses(call: Call<'_>) -> Result<HandlerOutput> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
     let visible = call.visible(Kind::Naming, None)?;
@@ -105,7 +105,7 @@ fn loss(loss: &Loss, configs: &VisibilityFilter) -> LossJson {
     }
 }
 
-/// Dismisses a loss that a user has acknowledged.
+/// Dismisses the alert for a lost service after a user has acknowledged it.
 fn dismiss(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, services) = (call.service()?, Arc::clone(call.services));
     let dismissed = async move {

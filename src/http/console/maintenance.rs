@@ -44,7 +44,8 @@ pub(super) struct UpdatedInstancesJson {
     until_ms: Option<i64>,
 }
 
-/// Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the change expires.
+/// Enables or disables instances. Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the
+/// change expires.
 fn enable(call: Call<'_>) -> Result<HandlerOutput> {
     let given = |name| {
         call.params

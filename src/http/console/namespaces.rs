@@ -23,8 +23,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
 }
 
-/// `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON lists of keys to add to or remove
-/// from the keys that are allowed to differ.
+/// Changes the settings of a namespace. `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON
+/// lists of config keys to add to or remove from the expected differences between namespaces.
 fn change(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let name = names::config(params);

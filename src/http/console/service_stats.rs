@@ -14,7 +14,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/notes" Checked Registry V3 notes;
 };
 
-/// `services` is a JSON list of namespace, group and name.
+/// Returns additional information for the given services. `services` is a JSON list of namespace, group and name.
 fn notes(call: Call<'_>) -> Result<HandlerOutput> {
     let named: Vec<(String, String, String)> = serde_json::from_str(call.params.required("services")?)
         .map_err(|error| {

@@ -116,7 +116,7 @@ impl FileExtractor {
         Ok(is_end || (found.is_some() && !value.is_empty()))
     }
 
-    /// True if the delimiter at this position is certainly complete.
+    /// True if enough bytes have arrived to confirm the delimiter at this position.
     fn is_closed(&self, at: usize) -> bool {
         self.pending
             .get(at + self.delimiter.len()..)

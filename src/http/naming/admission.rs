@@ -24,7 +24,7 @@ pub(in crate::http) fn naming_rejection(
     let path = request.uri.path();
     let turns_switches = request.method == Method::PUT && path.ends_with("/switches");
     if turns_switches {
-        // Otherwise an operator could not revert a switch that blocks all requests.
+        // This request is never rejected, because an operator must be able to revert a switch that blocks all requests.
         return None;
     }
     if !switches.limited_url_map.is_empty() {
@@ -51,7 +51,7 @@ pub(in crate::http) fn naming_rejection(
             Some((StatusCode::SERVICE_UNAVAILABLE, text))
         }
         None if !reads => None,
-        // Its handler checks the readiness of the service in question.
+        // The handler of this route checks the readiness of the requested service itself.
         None if path.ends_with("/ns/instance/list") => None,
         None => {
             let error = services.naming.registry.is_ready().err()?;

@@ -55,7 +55,7 @@ fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch)
     })
 }
 
-/// `unknown` replaces an ID that earlier versions of Nacos had here.
+/// Formats an updated instance for the response. `unknown` replaces an ID that earlier versions of Nacos had here.
 fn name((place, kind): &(Endpoint, Kind)) -> String {
     let kind = match kind {
         Kind::Ephemeral => "ephemeral",

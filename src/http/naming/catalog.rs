@@ -156,7 +156,7 @@ struct LineJson<'a> {
     cluster_count: usize,
     ip_count: usize,
     healthy_instance_count: usize,
-    /// A string in all API versions.
+    /// The flag is sent as a string in all API versions.
     trigger_flag: &'static str,
 }
 

@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Result code: the heartbeat was accepted.
 const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
-/// The instance is unknown; the client must register it.
+/// Result code: the instance is unknown, and the client must register it.
 const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
 
 /// Handles a light or a full heartbeat. The response is the same object in all API versions.
@@ -55,7 +55,7 @@ fn beat(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// True for a heartbeat of a registered instance.
+/// Whether the request is a heartbeat of a registered instance.
 pub(in crate::http) fn is_known(call: &Call<'_>) -> bool {
     let registry = &call.services.naming.registry;
     let named = call

@@ -37,11 +37,11 @@ pub(super) struct InstanceJson<'a> {
     instance_heart_beat_interval: u64,
     instance_heart_beat_time_out: u64,
     ip_delete_timeout: u64,
-    /// Omitted if there is metadata that does not set one, as in the Java server.
+    /// The ID generator. As in the Java server, it is omitted if the instance has metadata that does not set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     instance_id_generator: Option<&'a str>,
-    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only for synced
-    /// copies.
+    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only for
+    /// instances synced from that registry.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<&'a str>,
 }
@@ -118,7 +118,7 @@ pub(in crate::http) struct HealthJson<'a> {
 #[serde(rename_all = "camelCase")]
 struct CheckJson<'a> {
     at_ms: i64,
-    /// Null if the check has passed.
+    /// The error of the health check; null if the check has passed.
     error: Option<&'a str>,
     failures: u32,
 }
@@ -153,7 +153,7 @@ pub(in crate::http) struct WithHealth<'a, Instance> {
     pub(in crate::http) health: HealthJson<'a>,
 }
 
-/// A selector as it was set. If it is blank, the selector that accepts all clients.
+/// A service's selector as JSON. If it is blank, returns the selector that accepts all clients.
 pub(super) fn selector(text: &str) -> Value {
     let set: Option<Value> = serde_json::from_str(text).ok();
     match set {

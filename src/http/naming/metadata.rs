@@ -38,7 +38,8 @@ pub(super) fn of_json(value: &RawValue) -> Option<Metadata> {
     pairs.collect()
 }
 
-/// Trailing commas, and `=` at the end of a pair, are ignored, as by Java's `split`.
+/// Parses comma-separated `name=value` pairs. Trailing commas, and `=` at the end of a pair, are ignored, as by Java's
+/// `split`.
 fn pairs(text: &str) -> Option<Metadata> {
     let text = text.trim_end_matches(',');
     if text.is_empty() {

@@ -134,8 +134,8 @@ fn servers(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// A node. The C++ SDK rejects the list if either timestamp is missing. Both are the time of the last contact, or 0 for
-/// an unresponsive node.
+/// Renders a node as JSON. The C++ SDK rejects the list if either timestamp is missing. Both are the time of the last
+/// contact, or 0 for an unresponsive node.
 fn server(node: &Node, now_ms: i64) -> Value {
     let (ip, port) = node.address.rsplit_once(':').unwrap_or((&node.address, ""));
     let port: u16 = port.parse().unwrap_or_default();

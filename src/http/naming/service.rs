@@ -54,7 +54,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(NamesJson { count, doms })
 }
 
-/// A non-numeric value counts as 0, as recorded from Nacos.
+/// Parses a page parameter. As in Nacos, a non-numeric value counts as 0.
 fn page_number(params: &Params<'_>, name: &'static str) -> Result<i64> {
     Ok(required(params, name)?.parse().unwrap_or(0))
 }

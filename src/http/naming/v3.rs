@@ -99,7 +99,7 @@ fn serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(instance_json(&service, &view.hosts, None))
 }
 
-/// `site`: see [`InstanceJson::with_site`].
+/// Renders an instance in the v3 format. For `site`, see [`InstanceJson::with_site`].
 fn instance_json<'a>(
     service: &'a ServiceKey,
     found: &'a [ListedInstance],
@@ -245,7 +245,7 @@ struct ViewJson<'a> {
     cluster_count: usize,
     ip_count: usize,
     healthy_instance_count: usize,
-    /// A string in all API versions.
+    /// The flag is sent as a string in all API versions.
     trigger_flag: &'static str,
 }
 

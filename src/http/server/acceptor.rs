@@ -33,7 +33,8 @@ const CONNECTIONS_MAX: usize = 512;
 /// Maximum number of connections that wait for startup. Additional ones get 503 immediately, so that slots remain for
 /// probes.
 const WAITING_MAX: usize = 256;
-/// How long a request waits for startup. A bootstrapping node with a cluster token listens for 5 s.
+/// How long a request waits for startup. A bootstrapping node with a cluster token first waits 5 s for peers to
+/// connect.
 const STARTUP_WAIT: Duration = Duration::from_secs(10);
 /// How long a TLS request waits for startup. TLS hides whether the request is a probe, and Kubernetes probes time out
 /// after 1 s.
@@ -153,7 +154,7 @@ impl EarlyConnection {
             } else {
                 STARTUP_WAIT
             };
-            // Whether the node has started, has failed or still waits is read below.
+            // The result is ignored: the code below reads whether the node has started, has failed or is still waiting.
             let _ended = timeout(within, self.reason.wait_for(Option::is_none)).await;
         }
         let reason = self.reason.borrow().clone();

@@ -163,8 +163,8 @@ fn log(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply
     }
 }
 
-/// Counts a request while it is served. If the client closes its connection, the future of the request is dropped and
-/// this ends as well.
+/// Counts a request while it is served. If the client closes its connection, the request's future is dropped, and this
+/// guard with it.
 struct InFlight<'a>(&'a Services);
 
 impl InFlight<'_> {

@@ -144,7 +144,7 @@ async fn reject_plaintext(mut socket: TcpStream) {
     let _answered = tokio::time::timeout(DRAIN_TIMEOUT, answer).await;
 }
 
-/// A connection whose first byte was received.
+/// A TLS or plaintext connection, as detected from its first byte.
 enum Encrypted {
     Yes(Box<TlsStream<TcpStream>>),
     No(TcpStream),

@@ -52,7 +52,7 @@ pub(in crate::http) enum LongQuery {
     Query(Bytes),
     /// Longer than [`LONG_LINE_BYTES_MAX`].
     TooLong,
-    /// [`LONG_LINES_MAX`] others are being read.
+    /// [`LONG_LINES_MAX`] other long request lines are already being read.
     TooMany,
 }
 
@@ -69,14 +69,14 @@ pub(in crate::http) struct Exchange {
     in_step: AtomicBool,
     /// True if a response was sent before the request body was read.
     unread: AtomicBool,
-    /// Start of the current phase, in milliseconds since `born`.
+    /// Start of the current phase, in milliseconds since the connection was accepted.
     since_ms: AtomicU64,
     born: Instant,
     has_long_query: AtomicBool,
     long_query: Mutex<Option<LongQuery>>,
 }
 
-/// Phase: nothing of the next request has arrived.
+/// Phase: no byte of the next request has arrived.
 const BETWEEN: u8 = 0;
 /// Phase: the head is being received.
 const HEAD: u8 = 1;

@@ -1,5 +1,6 @@
-//! Stores the latest known boot of each member in the file `starts` in the data directory. Without it, members that
-//! restart at the same time could not detect one that returns with a stale copy of its data directory.
+//! Stores the latest known boot number (the count of process starts) of each member in the file `starts` in the data
+//! directory. Without it, members that restart at the same time could not detect one that returns with a stale copy of
+//! its data directory.
 //!
 //! The file has one line per member: node, incarnation, boot number, process number. If it is missing or corrupt, only
 //! this protection is lost.
@@ -11,7 +12,7 @@ use raft::{Boot, Incarnation, NodeId};
 use crate::server::blocking;
 use engine::cluster::{BootRecord, KnownBoots};
 
-/// Loads the boots stored by the previous run.
+/// Loads the boot numbers (counts of process starts) that the previous run stored for the members.
 pub(crate) fn load(folder: &Path) -> Result<KnownBoots, storage::StorageError> {
     let bytes = storage::read_whole_file(&path(folder))?.unwrap_or_default();
     Ok(KnownBoots::new(

@@ -19,8 +19,8 @@ use engine::cluster::{
 use engine::error::with_causes;
 use engine::{platform, settings};
 
-/// How long a bootstrapping node with a cluster token listens for members of an existing cluster that list it. Members
-/// try to connect to an unreachable member at least once a second.
+/// How long a bootstrapping node with a cluster token waits for connections from members of an existing cluster that
+/// list it. Members try to connect to an unreachable member at least once a second.
 pub(crate) const BOOTSTRAP_LISTEN_PERIOD: Duration = Duration::from_secs(5);
 
 /// Timeout for joining. The other nodes may also be starting.
@@ -45,7 +45,7 @@ const JOIN_RETRY_DELAY: Duration = Duration::from_millis(300);
 /// The action required before the data directory can be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FormationPlan {
-    /// Nothing: the directory is already part of a cluster.
+    /// No action is needed, because the directory is already part of a cluster.
     Open,
     /// Bootstrap a cluster. The cluster ID is set if an interrupted attempt has already chosen it.
     Found {

@@ -1,4 +1,4 @@
-//! Connections between this node and the others: raft messages, calls, and copies of ephemeral instances.
+//! Connections between this node and the others: Raft messages, RPCs, and replication of ephemeral instances.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(crate) struct PeerConnections {
     pub(crate) transport: Transport,
     pub(crate) credentials: Credentials,
     local: LocalIdentity,
-    /// The latest known boot of each member.
+    /// The latest known boot number (the count of process starts) of each member.
     starts: KnownBoots,
     folder: PathBuf,
     network: Shutdown,
@@ -67,7 +67,7 @@ impl PeerConnections {
         })
     }
 
-    /// Reads the extent of the quarantined logs in `aside/`, for `rnacos cluster status`.
+    /// Reads which log entries the quarantined logs in `aside/` contain, for `rnacos cluster status`.
     pub(crate) async fn load_quarantined_logs(&self) {
         let dir = self.folder.clone();
         let logs = crate::server::blocking(move || storage::recover::quarantined_logs(dir)).await;
@@ -100,12 +100,13 @@ impl PeerConnections {
         self.credentials.token.is_set()
     }
 
-    /// Persists the latest known boot of each member after each change. Runs until its task is stopped.
+    /// Persists the latest known boot number (the count of process starts) of each member after each change. Runs until
+    /// its task is stopped.
     pub(crate) fn persist_boots(&self) -> impl Future<Output = ()> + Send + 'static {
         boots::persist_on_change(self.starts.clone(), self.folder.clone())
     }
 
-    /// The transport in the form needed by the core's loop.
+    /// The transport in the form needed by the Raft event loop.
     pub(crate) fn for_core(&self) -> Arc<dyn consensus::Transport> {
         Arc::new(TransportAdapter(self.transport.clone()))
     }

@@ -1,5 +1,6 @@
-//! Handles traffic from other nodes: raft messages go to the core's loop, calls to the leader. If an existing cluster
-//! lists this node, it must not bootstrap another one; once it is part of a cluster, such observations have no effect.
+//! Handles traffic from other nodes: Raft messages go to the Raft event loop, and RPCs to the leader. If an existing
+//! cluster lists this node, it must not bootstrap another one; once it is part of a cluster, such observations have no
+//! effect.
 
 mod membership;
 mod warnings;
@@ -29,7 +30,8 @@ use engine::consensus::{Handle, Inbox};
 /// members.
 const LEVELS_MAX: usize = 1_024;
 
-/// Larger boot numbers are ignored, because it must always be possible to increment them.
+/// Maximum boot number (the count of process starts). Larger ones are ignored, because it must always be possible to
+/// increment them.
 const BOOT_MAX: u64 = u64::MAX / 2;
 
 /// An existing cluster lists this node as a member although its data directory is empty.
@@ -48,13 +50,14 @@ pub(crate) struct Conflict {
 pub(crate) struct Peers {
     local: LocalIdentity,
     running: OnceLock<Running>,
-    /// Weak, because the peer protocol owns this and ends after the services.
+    /// The service layer. The reference is weak, because the peer protocol owns this struct and outlives the services.
     services: OnceLock<Weak<Services>>,
     /// The feature level that each node announced when it last connected. Limited by the number of nodes that were ever
     /// members.
     levels: Mutex<HashMap<NodeId, (Incarnation, u32)>>,
     conflict: watch::Sender<Option<Conflict>>,
-    /// The latest boot of this data directory seen by members, if it is later than the current one.
+    /// The latest boot number (the count of process starts) that members have seen for this data directory, if it is
+    /// higher than the current one.
     old_copy: watch::Sender<Option<Boot>>,
     /// Report of a node that has left this cluster and now has a cluster of its own.
     left_behind: OnceLock<String>,
@@ -121,7 +124,8 @@ impl Peers {
         self.conflict.subscribe()
     }
 
-    /// Notifies when members have seen a later boot of this data directory.
+    /// Notifies when members have seen a later boot (process start) of this data directory, which means that the
+    /// directory is stale.
     pub(crate) fn old_copy(&self) -> watch::Receiver<Option<Boot>> {
         self.old_copy.subscribe()
     }
@@ -204,7 +208,8 @@ impl Peers {
         let services = self.services.get().and_then(Weak::upgrade);
         let status = handle.status();
         let mut core = status.raft.clone();
-        // The loop's status can be up to one tick old. An applied entry is known to be committed and in the log.
+        // The status from the Raft event loop can be up to one tick old. An applied entry is known to be committed and
+        // in the log.
         core.applied = core.applied.max(handle.applied());
         core.committed = core.committed.max(core.applied);
         core.last = core.last.max(core.applied);

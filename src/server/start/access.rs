@@ -70,7 +70,7 @@ async fn begin(
             continue;
         }
         if directory.secret().is_none() {
-            // From level 3 on, `maintain_secrets` does this.
+            // From feature level 3 on, `maintain_secrets` stores the secret.
             if !reader.has(Feature::SecretRotation) {
                 propose(handle, &failures, Edit::KeepSecret(new_secret().into())).await;
             }

@@ -1,4 +1,5 @@
-//! Certificates of the gRPC port and the HTTP port: loading, reloading on change, and copies for the next start.
+//! Certificates of the gRPC port and the HTTP port: loading, reloading on change, and keeping fallback copies for the
+//! next start.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use engine::tls::{CertificateKeyPair, Files, Protocol, Reloadable, Tls};
 pub(crate) struct Certificates {
     pub(crate) grpc: Option<Arc<Tls>>,
     pub(crate) http: Option<Arc<Tls>>,
-    /// The data directory, which contains the copies.
+    /// The data directory, which contains the fallback copies of the certificates.
     folder: PathBuf,
 }
 

@@ -1,5 +1,5 @@
-//! Components that observe the replicated state. They are opened before the core, which then reports every change to
-//! them.
+//! Components that observe the replicated state. They are opened before the Raft core, which then reports every change
+//! to them.
 
 use std::sync::Arc;
 
@@ -54,7 +54,7 @@ pub(crate) struct Observers {
     pub(crate) checks: Checks,
     /// Clients that listen to configs.
     pub(crate) config_push: Arc<ConfigPush>,
-    /// Must be kept informed of the memory used by the configs in `reader`.
+    /// The memory limits, which must be updated with the memory used by the configs in `reader`.
     capacity: Arc<Capacity>,
     reader: Arc<Reader>,
 }

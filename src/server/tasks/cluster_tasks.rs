@@ -1,4 +1,4 @@
-//! Background tasks for the cluster and its log, which run as long as the core. Those that write do so only on the
+//! Background tasks for the cluster and its log, which run as long as the Raft core. Tasks that write do so only on the
 //! leader.
 
 use std::sync::Arc;

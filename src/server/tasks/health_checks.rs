@@ -16,7 +16,7 @@ use engine::shutdown::Shutdown;
 /// Timeout for applying a result. When it expires, the next check reports the result again.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The health checks, with access to the log as soon as there is one.
+/// The health checks of persistent instances. They can write results once the Raft core has started.
 #[derive(Clone, Debug)]
 pub(crate) struct Checks {
     probes: Arc<Probes>,

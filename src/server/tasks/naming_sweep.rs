@@ -102,7 +102,7 @@ struct SweepCandidates {
     empty: Services,
     /// Services that were awaiting their first instance and now have one.
     arrived: Services,
-    /// Overrides without an instance.
+    /// Operator overrides whose instance no longer exists.
     gone: GoneInstances,
 }
 

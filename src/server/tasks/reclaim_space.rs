@@ -28,7 +28,7 @@ const SMALL_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Reclaims space when needed, until its task is stopped.
 pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
-    // Member reports only count if they reflect this log entry.
+    // A member's disk space report only counts if it was made at or after the log index `known_index`.
     let (mut looks, mut known_index) = (0, 1);
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;

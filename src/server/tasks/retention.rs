@@ -23,7 +23,7 @@ const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Maximum interval between checks for a due trim.
+/// Maximum interval between checks whether expired rows must be removed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Timeout for applying a batch.
@@ -137,7 +137,7 @@ impl Retention {
     }
 }
 
-/// A missing or corrupt file counts as the default.
+/// Reads the number of retention days from a file. A missing or corrupt file counts as the default.
 fn read_days(file: &Path) -> Result<u32, storage::StorageError> {
     let text = storage::read_whole_file(file)?.and_then(|bytes| String::from_utf8(bytes).ok());
     Ok(text

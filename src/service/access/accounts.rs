@@ -26,7 +26,7 @@ const DEFAULT_ADMIN_NAME: &str = "nacos";
 pub struct Accounts {
     log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
-    /// Whether new passwords must follow the policy.
+    /// Whether new passwords must satisfy the password policy.
     strong_passwords: bool,
     /// Defines the roles that are mapped from SSO and LDAP groups.
     company: Company,
@@ -36,9 +36,9 @@ pub struct Accounts {
 /// Filter for lists.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AccessFilter<'a> {
-    /// User; empty for all.
+    /// User name to match; empty for all users.
     pub user: &'a str,
-    /// Role; empty for all.
+    /// Role name to match; empty for all roles.
     pub role: &'a str,
     /// If true, the filters match substrings of the name, with `*` as a wildcard.
     pub parts: bool,

@@ -12,7 +12,7 @@ use domain::model::date_time;
 use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
 
-/// Maximum validity, in days.
+/// Maximum validity period of an API token, in days.
 pub const VALIDITY_DAYS_MAX: u32 = 3_650;
 
 const DAY_MS: i64 = 24 * 3_600 * 1_000;
@@ -26,7 +26,7 @@ pub struct ListedApiToken {
     pub name: String,
     /// The role whose permissions the token has.
     pub role: String,
-    /// The user who created it.
+    /// The user who created the token.
     pub creator: String,
     /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,

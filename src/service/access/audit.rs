@@ -15,7 +15,7 @@ use engine::error::Result;
 /// Maximum number of rows that are examined for a page; this takes about half a second.
 pub(in crate::service) const SCANNED_ROWS_MAX: usize = 100_000;
 
-/// Filter for rows. An empty string matches all rows.
+/// Filter for audit log rows. An empty string matches all rows.
 #[derive(Clone, Debug)]
 pub struct AuditFilter {
     /// Exact user name: names that differ in case are different users.
@@ -45,7 +45,7 @@ pub struct AuditLogRow {
     pub user: String,
     /// Address that the request came from.
     pub address: String,
-    /// The action.
+    /// The kind of operation that was performed.
     pub action: String,
     /// The object that was changed.
     pub target: String,
@@ -70,7 +70,7 @@ pub struct AuditLogRow {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct AuditPage {
-    /// The rows.
+    /// The audit log rows on this page.
     pub items: Vec<AuditLogRow>,
     /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
     pub next: Option<u64>,

@@ -21,7 +21,8 @@ const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterObservedRequests {
-    /// False if nothing is recorded, because there is no administrator yet or the settings do not require it.
+    /// Whether unauthorized requests are being recorded. False if there is no administrator yet or the settings do not
+    /// require recording.
     pub observing: bool,
     /// IDs of members that did not respond.
     pub silent: Vec<u64>,
@@ -48,7 +49,7 @@ pub struct ClusterAccess<'a> {
 }
 
 impl Access {
-    /// Access control of this node together with that of `others`.
+    /// Returns a handle for access control operations that also query the other nodes through `others`.
     pub fn with_others<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
         ClusterAccess { access: self, others }
     }

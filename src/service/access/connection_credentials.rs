@@ -98,8 +98,8 @@ impl ConnectionCredentials {
         let mut shown = self.lock();
         let is_known = |one: &PresentedCredential| one.who == login.who && one.token == login.token;
         if let Some(known) = shown.iter_mut().find(|one| is_known(one)) {
-            // A token stays bound to the password that was current when it was first presented. A password always
-            // proves the current one.
+            // A token stays bound to the password that was current when the token was first presented. A valid password
+            // is always the current one, so it replaces the stored credentials.
             let is_renewed = login.token.is_none() && !known.proven.is_same(&login.proven);
             if is_renewed {
                 *known = login;
@@ -168,7 +168,8 @@ impl Access {
         Ok((who, is_new))
     }
 
-    /// `None` for an anonymous client, or if the user has just been changed.
+    /// Returns the principal to store for verified credentials; `None` for an anonymous client, or if the user has just
+    /// been changed.
     fn verified_principal(&self, who: &Identity, credentials: &Credentials<'_>) -> Option<VerifiedPrincipal> {
         Some(match who {
             Identity::Nobody | Identity::Follower => return None,

@@ -20,7 +20,7 @@ pub struct EffectivePermissions {
     pub roles: Vec<String>,
     /// The permissions of these roles.
     pub permissions: Vec<Rule>,
-    /// The result for the resource in the request, if there is one.
+    /// The access decision for the resource in the request, if the request names one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decision: Option<Decision>,
 }

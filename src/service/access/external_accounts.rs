@@ -45,7 +45,7 @@ pub struct ExternalAuthenticator {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct UnlinkedAccount {
-    /// The name that its user would have.
+    /// The local user name that the account would get.
     pub user: String,
     /// `ldap`, or the address of the provider.
     pub source: String,
@@ -147,7 +147,7 @@ impl Access {
         )
     }
 
-    /// Returns `None` if the user name or password is wrong.
+    /// Authenticates a user against the LDAP server. Returns `None` if the user name or password is wrong.
     async fn query_ldap(
         &self,
         ldap: &LdapAuthenticator,
@@ -173,8 +173,8 @@ impl Access {
                         self.accounts.record_account_status(&known.account, None);
                     }
                     if is_new {
-                        // Take as long as for a wrong local password; otherwise the timing would reveal which names
-                        // have one.
+                        // Take as long as for a wrong local password; otherwise the timing would reveal which users
+                        // have a local password.
                         self.passwords.verify(None, password).await;
                     }
                     return None;

@@ -45,8 +45,8 @@ pub(super) struct Failures {
 struct Count {
     since: Instant,
     failures: u32,
-    /// For a user: the number of attempts with each wrong password. The map stays small, because additional passwords
-    /// are rejected before they are checked.
+    /// For a per-user counter: the number of attempts with each wrong password. The map stays small, because additional
+    /// passwords are rejected before they are checked.
     attempts: HashMap<PasswordFingerprint, u32>,
 }
 

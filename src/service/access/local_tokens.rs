@@ -15,7 +15,7 @@ const LOCAL_TOKEN_TTL: Duration = Duration::from_secs(600);
 /// Maximum number of valid tokens. An additional one evicts the oldest.
 const LOCAL_TOKENS_MAX: usize = 16;
 
-/// Prefix of these tokens, by which other tokens are excluded quickly.
+/// Prefix of local tokens. Tokens without it are ruled out without a lookup.
 const LOCAL_TOKEN_PREFIX: &str = "machine-";
 
 /// The issued tokens with their times of expiry.

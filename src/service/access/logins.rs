@@ -40,7 +40,7 @@ pub enum LoginResult {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Login {
-    /// What happened.
+    /// Result of the login attempts.
     pub event: LoginResult,
     /// The user name that was entered.
     pub user: String,

@@ -132,8 +132,8 @@ impl UnauthorizedRequestLog {
         }
     }
 
-    /// Records that a client still holds something that would now be rejected, such as a subscription. The original
-    /// request may be old, so it is not counted.
+    /// Records that a client still has a subscription or similar state that would now be rejected. The original request
+    /// may be old, so it is not counted.
     pub fn record_held(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
         self.add_to_row(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
     }

@@ -96,7 +96,7 @@ impl CallerPermissions {
         self.access.allow(&self.caller, &AccessRequirement::Administrator)
     }
 
-    /// The subset of a list that the caller may see, in one namespace or in all.
+    /// Returns a filter for the resources that the caller may list, in one namespace or in all.
     ///
     /// # Errors
     /// The caller may read nothing in that scope.

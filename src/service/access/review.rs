@@ -5,11 +5,11 @@ use std::ops::Add;
 /// Counts of affected config listeners, service subscriptions and watch patterns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PermissionReview {
-    /// Number that were suspended by this check.
+    /// Number of listeners, subscriptions and patterns that this check suspended.
     pub ended: usize,
-    /// Number that were resumed by this check.
+    /// Number of listeners, subscriptions and patterns that this check resumed.
     pub revived: usize,
-    /// Total number that are now suspended.
+    /// Total number of listeners, subscriptions and patterns that are now suspended.
     pub withheld: usize,
 }
 

@@ -72,7 +72,7 @@ impl Access {
     /// # Errors
     /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
-        // The leader stores the secret soon after the first start.
+        // The leader stores the token signing secret soon after the first start.
         self.wait_briefly_for(|access| access.directory().secret().is_some())
             .await;
         let (oidc, key) = self.provider_with_key()?;

@@ -177,7 +177,7 @@ impl Access {
     pub(super) fn console_login(&self, token: &str) -> Option<(u64, u64)> {
         let now_s = now_s();
         let claims = self.keys()?.read(token, now_s).ok()?;
-        // Another request may have renewed it a moment ago.
+        // Another request may have renewed the token a moment ago.
         let until_s = claims
             .expires_s
             .max(now_s + u64::from(self.settings.console_ttl_s));

@@ -16,7 +16,7 @@ use domain::model::{Page, PageRequest};
 /// Time of the last login by user, as Unix time in milliseconds.
 pub(in crate::service) type LastLogins = BTreeMap<String, i64>;
 
-/// A user.
+/// A user as shown in the administrator's user list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -26,7 +26,7 @@ const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub struct LoginGrant {
     /// Name of the user.
     pub user: String,
-    /// The token.
+    /// The access token that was issued.
     pub token: String,
     /// Lifetime of the token, in seconds.
     pub ttl_s: u32,

@@ -23,7 +23,7 @@ use engine::error::{AiRejection, Error, Result};
 pub struct AgentRelease {
     /// Namespace of the agent.
     pub namespace: NamespaceId,
-    /// The card.
+    /// The agent card.
     pub card: Object,
     /// `URL` uses the addresses in the card, and `SERVICE` uses the registered instances. Blank keeps the previous
     /// value.

@@ -10,7 +10,7 @@ use crate::service::naming::ServiceRegistry;
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
-/// Instance metadata keys: the client that keeps the instance alive, and the server.
+/// Instance metadata keys for the ID of the client that sends the heartbeats, and for the name of the MCP server.
 pub(super) const CLIENT: &str = "__nacos.ai.client__";
 pub(super) const SERVER: &str = "__nacos.ai.mcp.name__";
 

@@ -36,7 +36,7 @@ pub struct Registration {
     pub server: String,
     /// IP address or host name.
     pub address: String,
-    /// Port.
+    /// Port of the endpoint.
     pub port: u16,
     /// The ID that the client has chosen for itself.
     pub program: String,

@@ -11,8 +11,8 @@ use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
 
-/// Maximum size of a summary that is parsed, in bytes (about 10,000 versions). Any user who may write configs can store
-/// a larger one, which would delay subsequent changes.
+/// Maximum size of a server summary (the config that lists its versions) that is parsed, in bytes: about 10,000
+/// versions. Any user who may write configs can store a larger one, which would delay subsequent changes.
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum number of deleted versions whose services await deletion. The services of additional versions are left in

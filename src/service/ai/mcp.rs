@@ -27,7 +27,7 @@ pub struct ServerJson {
 }
 
 impl ServerJson {
-    /// Size of the parts above which rendering takes too long for a runtime worker thread, in bytes.
+    /// Total size of the embedded configs above which rendering takes too long for a runtime worker thread, in bytes.
     const LARGE_BYTES: usize = 256 << 10;
 
     fn new(server: Object) -> ServerJson {
@@ -35,8 +35,8 @@ impl ServerJson {
         ServerJson { server, parts }
     }
 
-    /// The size of the parts, if they are large. The server must then be rendered as an expensive read, where blocking
-    /// is allowed.
+    /// Returns the total size of the embedded configs, if it is large. The server must then be rendered as an expensive
+    /// read, where blocking is allowed.
     pub fn large_bytes(&self) -> Option<usize> {
         let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
         (bytes > Self::LARGE_BYTES).then_some(bytes)
@@ -45,7 +45,7 @@ impl ServerJson {
     /// Renders the server as JSON.
     ///
     /// # Errors
-    /// A part is not JSON.
+    /// An embedded config is not valid JSON.
     pub fn render(self) -> Result<String> {
         let mut json = Value::Object(self.server).to_string();
         for (field, part) in self.parts {
@@ -200,8 +200,8 @@ impl McpServers {
         Ok(json)
     }
 
-    /// The specification of a version. If it was copied verbatim into this namespace, its references are rewritten to
-    /// point here.
+    /// Returns the stored specification of a version. If it was copied verbatim from another namespace, its references
+    /// are rewritten to this namespace.
     pub(super) fn stored(
         &self,
         namespace: &NamespaceId,
@@ -217,8 +217,8 @@ impl McpServers {
             .get(&key)
             .ok_or_else(|| version_not_found(name, version))?;
         let mut server: Object = serde_json::from_slice(&stored.content).map_err(|_| unreadable(&key))?;
-        // A server stored before 0.4 has its direct address only in the service of the original, so moving the copy's
-        // references would lose it.
+        // A server stored before 0.4 has its direct address only in the service of the original namespace, so rewriting
+        // the references of a copied server would lose the address.
         let service = mcp::service_of(&server).and_then(|service| key_of(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);
         if mcp::direct_address(&server).is_some()

@@ -25,17 +25,17 @@ const NAME_MAX: usize = 255;
 pub struct McpRelease {
     /// Namespace of the server.
     pub namespace: NamespaceId,
-    /// `serverSpecification`
+    /// The server definition (`serverSpecification` in the request).
     pub server: Object,
     /// `toolSpecification`. Stored verbatim, because clients compare what they read with what they released.
     pub tools: Option<Box<RawValue>>,
-    /// `resourceSpecification`
+    /// The resource definitions (`resourceSpecification` in the request).
     pub resources: Option<Box<RawValue>>,
-    /// `endpointSpecification`
+    /// The endpoint definition (`endpointSpecification` in the request).
     pub endpoint: Option<Object>,
 }
 
-/// What a release may do.
+/// The kind of change that an MCP server release may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum McpReleaseMode {
     /// Adds a version or a server. This is what SDKs do.

@@ -128,7 +128,7 @@ impl McpServers {
         let mut found = Vec::new();
         let followed = self.store.configs.state.sync_task();
         for (namespace, name) in self.index.names() {
-            // The instances of a read-only copy are written by the sync.
+            // In a read-only namespace that is synced from another site, only the sync writes instances.
             let is_copy = followed
                 .as_ref()
                 .is_some_and(|task| task.is_remote_owned(&namespace));

@@ -72,7 +72,7 @@ impl AppliedResources {
         Ok(())
     }
 
-    /// A prompt or a skill.
+    /// Looks up a prompt or a skill by key.
     pub(super) fn find(&self, key: &Key) -> Option<Arc<Resource>> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         known.get(key).cloned()
@@ -149,7 +149,7 @@ fn resource_not_found(key: &Key) -> Error {
 /// Checks a description or a message.
 ///
 /// # Errors
-/// It is too long.
+/// The text is too long.
 pub fn check_text(name: &str, text: &str) -> Result<()> {
     if text.len() > TEXT_MAX && text.chars().count() > TEXT_MAX {
         return Err(Error::Invalid(format!(
@@ -190,7 +190,7 @@ impl Resources {
         }
     }
 
-    /// A prompt or a skill.
+    /// Returns a prompt or a skill, after checking read permission.
     ///
     /// # Errors
     /// The caller may not read the resource, or it does not exist.

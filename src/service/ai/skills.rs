@@ -212,7 +212,7 @@ impl Resources {
         };
         let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
         let (key, version) = (key.clone(), version.to_owned());
-        // A new version repairs a skill whose newest one cannot be read.
+        // If the newest version of a skill cannot be read, a new version repairs the skill.
         run_blocking(move || {
             applied
                 .skill(&key, &version)
@@ -258,7 +258,7 @@ impl Resources {
         let read = move || match key.kind {
             Kind::Prompt => resources.prompt(&key, &version).map(Body::Prompt),
             Kind::Skill => {
-                // The copy gets a version of its own.
+                // The new skill content gets its own version number instead of that of the base version.
                 let files = resources.skill_files(&key, &version)?;
                 Ok(Body::Skill(Arc::new(Skill {
                     version: Ok(None),
@@ -272,7 +272,7 @@ impl Resources {
     /// Lists the fields that differ from a version in a remote registry; `None` if that version does not exist locally.
     ///
     /// # Errors
-    /// The names in the copy are invalid.
+    /// The remote version has an invalid name.
     pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Result<Option<Vec<&'static str>>> {
         Ok(self
             .applied

@@ -26,7 +26,7 @@ const ATTEMPTS: usize = 5;
 pub struct Store {
     /// Stores MCP servers and agents.
     pub configs: Arc<Configs>,
-    /// Stores their addresses.
+    /// Stores the addresses of MCP servers and agents as service instances.
     pub registry: Arc<ServiceRegistry>,
     /// Commits all changes.
     pub releases: Arc<Releases>,
@@ -109,7 +109,8 @@ impl Store {
         }
     }
 
-    /// Commits a release that deletes versions. They may not fit into one log entry, so the summary must be last.
+    /// Commits a release that deletes versions. The deletions may not fit into one log entry, so the change of the
+    /// summary config must be last.
     pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
         if !caller.routing.is_immediate() {
             return self.releases.make(caller, release).await;

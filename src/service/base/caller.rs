@@ -23,7 +23,7 @@ pub struct Caller {
     pub who: Identity,
     /// Address of the connection, or the one that a trusted proxy reports; `None` for the server itself.
     pub address: Option<IpAddr>,
-    /// Address for histories, as reported by the client or by any proxy.
+    /// Client address for the config history, as reported by the client or by any proxy.
     pub ip: String,
     /// The API area of the request, which determines whether permissions are checked.
     pub area: Area,
@@ -38,7 +38,8 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// The server itself while it syncs from a remote registry. Only this caller may change read-only copies.
+    /// Returns the caller that represents the sync from a remote registry. Only this caller may change read-only synced
+    /// namespaces.
     pub fn follower() -> Caller {
         Caller {
             who: Identity::Follower,

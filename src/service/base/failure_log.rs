@@ -20,7 +20,7 @@ impl FailureLog {
         }
     }
 
-    /// The value of an attempt; `None` if it has failed.
+    /// Records the result of an attempt and returns its value; `None` if it failed.
     pub fn check<T>(&self, attempt: Result<T, impl Display>) -> Option<T> {
         match (&attempt, self.is_failing.swap(attempt.is_err(), Relaxed)) {
             (Err(error), false) => tracing::warn!(%error, "{} failed; retrying", self.step),

@@ -19,13 +19,14 @@ use tokio::time::{Instant, timeout_at};
 use engine::clock;
 use engine::consensus::ReadError;
 
-/// Timeout for a round on a busy machine. It applies even if the caller that runs the round has less time left.
+/// Timeout for a ReadIndex round on a busy machine. It applies even if the caller that runs the round has less time
+/// left.
 const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// Shared ReadIndex rounds, of which one runs at a time.
 #[derive(Debug, Default)]
 pub(crate) struct Freshness {
-    /// Number of rounds that have begun.
+    /// Number of ReadIndex rounds that have started.
     begun: AtomicU64,
     rounds: watch::Sender<Rounds>,
 }
@@ -50,7 +51,7 @@ impl Rounds {
 /// visible on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
-    /// The first round that certainly begins after this point.
+    /// The first ReadIndex round that is guaranteed to start after this point in time.
     round: u64,
 }
 
@@ -194,7 +195,7 @@ mod tests {
         let all = (0..3).map(|_| freshness.since(early, soon(), round));
         let [a, b, c]: [_; 3] = all.collect::<Vec<_>>().try_into().ok().unwrap();
         let late = async {
-            // The round of the other three has begun by now, so it is not sufficient for this caller.
+            // The round of the other three callers has started by now, so it is not sufficient for this caller.
             freshness.since(freshness.now(), soon(), round).await
         };
         let (a, b, c, d) = tokio::join!(a, b, c, late);

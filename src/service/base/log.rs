@@ -1,5 +1,5 @@
 //! The replicated log, as used by the parts of [`Services`](crate::service::Services). All their writes go through
-//! `ReplicatedLog::propose`, which rejects changes to read-only copies.
+//! `ReplicatedLog::propose`, which rejects changes to read-only namespaces that are synced from another site.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,8 +47,8 @@ impl ReplicatedLog {
         self.send(caller, self.author_of(caller, &command), command).await
     }
 
-    /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later releases of a
-    /// series wait until the first one has its ID.
+    /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later parts of a
+    /// multi-part release wait until the first part has its ID.
     pub(in crate::service) async fn propose_in(
         &self,
         caller: &Caller,
@@ -77,7 +77,8 @@ impl ReplicatedLog {
     }
 
     async fn send(&self, caller: &Caller, author: Option<Author>, command: Command) -> Result<Outcome> {
-        // Otherwise an SDK would retry a delayed write that is still in progress.
+        // Subtract the queueing time from the timeout. Otherwise an SDK would retry a delayed write that is still in
+        // progress.
         let left = self.write_timeout.saturating_sub(caller.waited);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
         loop {
@@ -133,7 +134,7 @@ impl ReplicatedLog {
         })
     }
 
-    /// Rejects commands that change read-only copies of another site.
+    /// Rejects commands that change read-only namespaces synced from another site.
     fn check_owner(&self, caller: &Caller, command: &Command) -> Result<()> {
         match self.state.sync_task() {
             Some(task) if task.is_read_only => {

@@ -19,7 +19,7 @@ const FREE_BYTES_MIN: u64 = 256 << 20;
 #[derive(Debug)]
 pub struct ThisNode {
     id: u64,
-    /// The cluster that it belongs to.
+    /// The cluster that this node belongs to.
     pub cluster: ClusterLabel,
     /// `host:port` of the HTTP port, as clients reach it.
     address: String,

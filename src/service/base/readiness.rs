@@ -53,7 +53,7 @@ const CURRENT: u8 = 3;
 pub struct Readiness {
     /// Startup stage. It never decreases.
     stage: AtomicU8,
-    /// A [`Staleness`].
+    /// The current [`Staleness`], stored as an integer.
     staleness: AtomicU8,
     /// Wakes long polls when this node begins to lag.
     lagging: Notify,
@@ -76,7 +76,7 @@ impl Readiness {
         self.stage() == LOADING
     }
 
-    /// The state for operators and peers.
+    /// Returns the replica state that is reported to operators and peers.
     pub fn state(&self) -> ReplicaState {
         if self.is_lagging() {
             ReplicaState::Lagging
@@ -99,7 +99,8 @@ impl Readiness {
         self.has_caught_up() && (self.is(Staleness::None) || self.is(Staleness::Isolated))
     }
 
-    /// True while clients are better served by another node. A node that does not serve the log yet is only starting.
+    /// True while clients are better served by another node. A node that does not serve replicated data yet counts as
+    /// starting, not as lagging.
     pub fn is_lagging(&self) -> bool {
         self.is(Staleness::Lagging) && self.stage() >= LEADERLESS
     }

@@ -1,4 +1,4 @@
-//! How a caller wants its changes to be released.
+//! Options that determine how a caller's changes are released: immediately, as a proposal, or as a dry run.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use tokio::sync::Mutex;
 
 use domain::access::Action;
 
-/// The route of a release. The default is to commit immediately, as for an SDK publish.
+/// Options for how a release is committed. The default is to commit immediately, as for an SDK publish.
 #[derive(Clone, Debug, Default)]
 pub struct Routing {
     /// The reason, for the history and for approvers.
@@ -27,7 +27,7 @@ impl Routing {
         self.proposal.is_none() && !self.is_dry_run
     }
 
-    /// The permission that the route requires: read for an unscheduled proposal, and write for every other route.
+    /// The permission that these options require: read for an unscheduled proposal, and write otherwise.
     pub fn action(&self) -> Action {
         match self.proposal {
             Some(ProposalOptions { at_ms: None, .. }) => Action::Read,
@@ -54,7 +54,8 @@ pub struct Revision {
     pub revision: u64,
 }
 
-/// Releases that share one ID, the log index of the first. The ID is `None` until that one is committed.
+/// A release in several parts that share one ID, the log index of the first part. The ID is `None` until that part is
+/// committed.
 #[derive(Clone, Debug, Default)]
 pub struct ReleaseSeries {
     pub(in crate::service) id: Arc<Mutex<Option<u64>>>,
@@ -63,7 +64,7 @@ pub struct ReleaseSeries {
 }
 
 impl ReleaseSeries {
-    /// The ID, once the first release is committed.
+    /// The release ID, once the first part is committed.
     pub async fn id(&self) -> Option<u64> {
         *self.id.lock().await
     }

@@ -14,19 +14,19 @@ use engine::shutdown::Shutdown;
 /// Dependencies that most services share.
 #[derive(Clone, Debug)]
 pub struct Shared {
-    /// For writes and linearizable reads.
+    /// The replicated log, for writes and linearizable reads.
     pub log: ReplicatedLog,
-    /// For local reads.
+    /// The replicated state, for local reads.
     pub state: Arc<Reader>,
     /// Names and addresses of this node.
     pub node: Arc<ThisNode>,
-    /// For peer queries.
+    /// Sends queries to the other nodes.
     pub others: PeerQuerier,
     /// Request counters.
     pub metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// For actions that are scheduled by the wall clock.
+    /// The verified wall clock, for scheduled actions.
     pub clock: Arc<WallClock>,
     /// Memory that this node may use; 0 if it is not known.
     pub memory_bytes: usize,

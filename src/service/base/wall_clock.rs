@@ -21,7 +21,7 @@ const TOLERANCE_MS: u64 = 60_000;
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
 /// Time for which a node waits for a majority before it acts on its own clock.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Period after a jump during which nothing expires.
+/// Period after a clock jump during which nothing expires.
 const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
 
 /// A wall clock at an instant of the local monotonic clock.
@@ -149,14 +149,14 @@ struct Check {
     since_start: Duration,
 }
 
-/// The readings so far. Performs no I/O.
+/// The clock readings collected so far. Performs no I/O.
 #[derive(Debug)]
 struct History {
     here: NodeId,
     started: Instant,
     last: Reading,
     jumped: Option<Instant>,
-    /// Since when no majority has confirmed or refuted the local clock.
+    /// Start of the period in which no majority has confirmed or refuted the local clock.
     undecided: Option<Instant>,
     /// The newest reading of each member.
     members: BTreeMap<NodeId, Reading>,

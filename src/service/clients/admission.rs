@@ -70,7 +70,7 @@ pub struct ConnectionSlot {
     /// Number of requests that are queued or hold the permit, and of writes among them.
     queued: AtomicUsize,
     queued_writes: AtomicUsize,
-    /// Granted to the queued requests in FIFO order.
+    /// Lock that is granted to the queued requests in FIFO order.
     turn: tokio::sync::Mutex<()>,
 }
 
@@ -100,7 +100,7 @@ const OBSERVED: usize = 3;
 #[derive(Debug)]
 pub struct Admission {
     gate: Mutex<AdmissionController>,
-    /// Copies of the gate's state that can be read without the lock.
+    /// Cached values from the admission controller that can be read without its lock.
     is_needed: AtomicBool,
     has_pressure: AtomicBool,
     started: Instant,
@@ -306,7 +306,8 @@ impl Admission {
         self.counts.shed[position(reason)].fetch_add(1, Relaxed);
     }
 
-    /// Without a reason, the request timed out only because it was queued behind others.
+    /// Builds the error for a rejected request. `reason` is `None` if the request timed out only because it was queued
+    /// behind others.
     fn rejection_error(&self, reason: Option<ThrottleReason>) -> Error {
         let by_limit = Some(ThrottleReason::Limit(0)).filter(|_| !self.has_pressure());
         self.count_rejection(reason.or(by_limit).unwrap_or(ThrottleReason::Pressure));

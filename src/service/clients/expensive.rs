@@ -40,7 +40,7 @@ pub struct ExpensiveReadLimiter {
 #[derive(Debug, Default)]
 struct State {
     all: ReadUsage,
-    /// Contains only addresses that hold a slot or memory.
+    /// Usage by address. Contains only addresses that hold a slot or memory.
     held: HashMap<IpAddr, ReadUsage>,
     waiting: VecDeque<(IpAddr, usize, oneshot::Sender<ExpensiveReadPermit>)>,
 }

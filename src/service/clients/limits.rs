@@ -16,7 +16,7 @@ use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// The limits of the cluster.
+/// The client rate limits of the cluster.
 #[derive(Debug)]
 pub struct Limits {
     log: ReplicatedLog,

@@ -133,7 +133,7 @@ fn merge_unnamed_groups(all: Vec<Process>) -> Vec<Process> {
 struct NamedConnection {
     at_ms: i64,
     application: String,
-    /// Equal for connections with the same application if no other one connected between them.
+    /// Sequence number shared by consecutive connections of the same application.
     run: usize,
 }
 
@@ -183,7 +183,7 @@ fn common_application(named: &[NamedConnection]) -> Option<&str> {
     (first.run == last.run).then_some(&first.application)
 }
 
-/// The Java SDK sends `unknown` if no application name is configured.
+/// Returns the application name of a client. The Java SDK sends `unknown` if none is configured.
 fn application_of(client: &ConnectedClient) -> &str {
     match client.app_name.as_str() {
         "unknown" => "",
@@ -197,7 +197,8 @@ fn module_of(client: &ConnectedClient) -> &str {
     module.map_or("", |(_, value)| value)
 }
 
-/// A process has one connection for each module, so this is the number of processes.
+/// Returns the highest number of connections for one SDK module. A process has one connection per module, so this is
+/// the number of processes.
 fn max_connections_per_module(connections: &[(u64, ConnectedClient)]) -> usize {
     let mut counts = BTreeMap::new();
     for (_, client) in connections {

@@ -11,7 +11,7 @@ use engine::metrics::{Grpc, Page, names, process};
 /// Reads the usage of each limit from the component that enforces it.
 #[derive(Debug)]
 pub struct Gauges {
-    /// The limits.
+    /// The capacity limits of this node.
     pub capacity: Arc<Capacity>,
     /// Stores instances and rendered responses.
     pub discovery: Arc<Discovery>,
@@ -38,7 +38,7 @@ impl Gauges {
             .saturating_sub(self.grpc.peers.load(Relaxed));
         let kinds = [WatchKind::Configs, WatchKind::Services];
         let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
-        // The budget counts as full as soon as either of the two kinds is rejected.
+        // The shared budget counts as full as soon as either config listeners or service subscriptions are rejected.
         let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
         let registry_bytes = figures.registry_bytes;
         let shares = [
@@ -81,7 +81,7 @@ impl Gauges {
         })
     }
 
-    /// Adds the metrics.
+    /// Adds the capacity metrics to the metrics page.
     pub(super) fn render(&self, page: &mut Page) {
         page.header(&names::NAMING_WIDE_LIST);
         for (service, bytes) in self.discovery.oversized_services() {

@@ -34,7 +34,7 @@ use engine::clock;
 use engine::cluster::{Call, CallReply, Credentials, Divergence, ExpectedPeer, PeerClient, ReplicaState};
 use engine::metrics::{Page, names};
 
-/// Interval between two rounds.
+/// Interval between two state comparison rounds.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Timeout for connecting to a member, and separately for its response.
@@ -46,7 +46,7 @@ const QUERIED_INDEXES_MAX: usize = 128;
 /// Number of checkpoints in a query. Each is twice as far back as the previous one.
 const CHECKPOINTS: u32 = 10;
 
-/// Result of the last round.
+/// Result of the last state comparison with the other members.
 #[derive(Debug)]
 pub(in crate::service) struct ConsistencyCheck {
     result: ArcSwap<ComparisonResult>,
@@ -217,7 +217,7 @@ impl Cluster {
         others.map(sentence).collect()
     }
 
-    /// Set if this node is the one that differs from a majority.
+    /// Returns the divergence if this node differs from a majority of the members.
     pub(in crate::service) fn differs_from_majority(&self) -> Option<Divergence> {
         let here = self.log.consensus().status().identity.id;
         let found = self.agreement.result.load();

@@ -12,7 +12,7 @@ pub struct RaftMetrics {
     pub id: u64,
     /// `Leader`, `Follower`, `Candidate`, or `NonVoter` for a learner.
     pub state: &'static str,
-    /// Term.
+    /// Current Raft term.
     pub current_term: u64,
     /// Last index of the log.
     pub last_log_index: u64,
@@ -105,7 +105,7 @@ impl Cluster {
         let ids =
             |set: &std::collections::BTreeSet<raft::NodeId>| set.iter().map(|id| id.0).collect::<Vec<_>>();
         let configuration = &raft.configuration;
-        // During a change, `voters` contains the new voters here, whereas r-nacos shows the old ones first.
+        // During a membership change, `voters` contains the new voters, whereas r-nacos shows the old ones first.
         let is_joint = !configuration.outgoing.is_empty();
         let members = if is_joint {
             ids(&configuration.outgoing)

@@ -43,7 +43,7 @@ pub struct MemberState {
     pub replica_state: Option<String>,
     /// Term of the member.
     pub term: u64,
-    /// Last index that it knows to be committed.
+    /// Last log index that the member knows to be committed.
     pub committed: u64,
     /// Last applied index.
     pub applied: u64,

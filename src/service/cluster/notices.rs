@@ -167,7 +167,7 @@ impl Notices {
                      (docs/guides/api-tokens.md)",
                     token.name
                 ),
-                // Many tokens expire because they are no longer needed.
+                // Not treated as a problem: many tokens expire because they are no longer needed.
                 is_problem: false,
                 is_of_node: false,
             })

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use super::Cluster;
 use engine::clock;
 
-/// Interval of the checks.
+/// Interval at which member connectivity is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Shorter outages are discarded, in milliseconds. Nodes that start or join need a moment to connect.
+/// Minimum duration of a recorded outage, in milliseconds. Nodes that start or join need a moment to connect.
 const OUTAGE_MIN_MS: i64 = 5_000;
 /// Maximum number of outages per member. The oldest are dropped.
 const OUTAGES_MAX: usize = 20;

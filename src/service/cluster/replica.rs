@@ -17,7 +17,8 @@ pub(super) struct ReplicaMonitor {
 }
 
 impl Cluster {
-    /// `best_peer` is the up-to-date peer with the highest applied index.
+    /// Updates the replica state after a round of peer queries. `best_peer` is the up-to-date peer with the highest
+    /// applied index.
     pub(super) fn update_replica_state(
         &self,
         monitor: &mut ReplicaMonitor,

@@ -30,7 +30,7 @@ const RETRY_PERIOD: Duration = Duration::from_secs(5);
 pub struct ServerList {
     /// `host:port` of this node; `None` if it has none, and then serves no list.
     own: Option<String>,
-    /// At most one for each other member.
+    /// Addresses of the other members, at most one per member.
     others: Mutex<Vec<ClientAddress>>,
 }
 
@@ -39,7 +39,7 @@ pub struct ServerList {
 #[serde(default)]
 pub(in crate::service) struct ClientAddress {
     node: u64,
-    /// A new node may reuse the ID of a removed one.
+    /// Incarnation of the member. Needed because a new node may reuse the ID of a removed one.
     incarnation: u64,
     /// `None` if the member has no client-facing address.
     address: Option<String>,

@@ -41,7 +41,7 @@ pub struct ListeningClient {
     pub ip: String,
     /// ID of the gRPC connection; empty for a long poll.
     pub id: String,
-    /// MD5 of the version that it has; empty if it has none.
+    /// MD5 of the version that the client has; empty if it has none.
     pub md5: String,
     /// Name of the gray version that the client sees; empty for the stable version.
     pub variant: String,

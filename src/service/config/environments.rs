@@ -32,7 +32,7 @@ pub enum ContentComparison {
 /// One config across all compared namespaces.
 #[derive(Clone, Debug)]
 pub struct EnvironmentRow {
-    /// In the order of the namespaces; `None` where it does not exist, or the client may not read it.
+    /// The config in each namespace, in namespace order; `None` where it does not exist or the client may not read it.
     pub cells: Vec<Option<Arc<Entry>>>,
     /// Positions of the namespaces in which the client may not read the config, regardless of whether it exists there.
     pub unreadable: Vec<usize>,
@@ -153,7 +153,8 @@ impl Configs {
     }
 }
 
-/// `places`: one config, with the position of each namespace in which it was found.
+/// Builds the comparison row of one config. `places` contains the config with the position of each namespace in which
+/// it was found.
 fn side_by_side(
     places: &[(usize, Arc<Entry>)],
     namespaces: &[(NamespaceId, VisibilityFilter)],

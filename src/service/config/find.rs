@@ -16,8 +16,8 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const LINE_MAX: usize = 160;
 
-/// Results are pruned when there are more than twice as many as this, or as the requested page and those before it
-/// contain.
+/// Results are pruned when their number exceeds twice this threshold, or twice the number of results up to the
+/// requested page if that is larger.
 const PRUNE_THRESHOLD_MIN: usize = 64;
 
 /// Search criteria. Empty strings match all configs.

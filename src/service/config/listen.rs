@@ -80,7 +80,7 @@ pub struct ListenedConfig {
 pub enum ClientNamespaceSpelling {
     /// The client sent no namespace, which means the default one.
     Absent,
-    /// The same as the server's.
+    /// The client spells the namespace as the server does.
     Same,
     /// One of the other names of the default namespace.
     Other(Box<str>),
@@ -153,7 +153,7 @@ pub(in crate::service) trait ConfigStateSource: Sync {
     /// MD5 of the version that this client currently sees on this node.
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
 
-    /// The current moment.
+    /// Returns the current point in time, for a later ReadIndex wait.
     fn moment(&self) -> Moment;
 
     /// Waits until this node has applied everything that any node could have served at that moment.
@@ -231,7 +231,8 @@ async fn wait(
                 caught_up = truth.caught_up(asked, deadline) => caught_up?,
             }
             is_fresh = true;
-            // Changes that were applied in the meantime are included. Their pending marks will then find no difference.
+            // Changes that were applied in the meantime are included. Their pending notifications will then find no
+            // difference.
             found = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
         }
         if !found.readable.is_empty() {
@@ -257,7 +258,7 @@ async fn wait(
     }
 }
 
-/// Positions of the entries that differ from what the client has. The slots of a poll are equal to these positions.
+/// Positions of the entries that differ from the client's versions. A poll uses these positions as its watch slots.
 #[derive(Debug, Default)]
 struct ChangedEntries {
     /// Entries that the client may read.

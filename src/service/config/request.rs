@@ -11,11 +11,11 @@ use engine::error::{Error, Result};
 /// The name of a config as sent by a client.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Name<'a> {
-    /// `tenant` or `namespaceId`.
+    /// The `tenant` or `namespaceId` request parameter.
     pub namespace: Option<&'a str>,
-    /// `group` or `groupName`.
+    /// The `group` or `groupName` request parameter.
     pub group: Option<&'a str>,
-    /// `dataId`
+    /// The `dataId` request parameter.
     pub data_id: Option<&'a str>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Name<'a> {
         Ok(ConfigKey::new(&namespace, group, data_id))
     }
 
-    /// Only the first of those checks, for calls that do not need a complete name.
+    /// Checks only the characters and lengths of the name, for calls that do not need a complete name.
     ///
     /// # Errors
     /// A part contains characters that are not allowed, or is too long.
@@ -60,7 +60,7 @@ impl<'a> Name<'a> {
 /// A publish request as sent by a client.
 #[derive(Clone, Debug, Default)]
 pub struct NewConfig<'a> {
-    /// The config.
+    /// Namespace, group and Data ID of the config.
     pub name: Name<'a>,
     /// Content of the config.
     pub content: Option<Cow<'a, str>>,
@@ -68,7 +68,7 @@ pub struct NewConfig<'a> {
     pub tag: Option<&'a str>,
     /// Publishes a beta version for these addresses; takes precedence over `tag`.
     pub beta_ips: Option<&'a str>,
-    /// Publishes a gray version with a name and a rule; takes precedence over both.
+    /// Publishes a gray version with a name and a rule; takes precedence over `tag` and `beta_ips`.
     pub gray: Option<NewGray<'a>>,
     /// MD5 that the stored content must have, if there is one. A value that is not an MD5 matches no stored content.
     pub cas_md5: Option<&'a str>,
@@ -76,17 +76,17 @@ pub struct NewConfig<'a> {
     pub app_name: Option<&'a str>,
     /// Tags, separated by commas; `None` keeps the stored ones.
     pub config_tags: Option<Cow<'a, str>>,
-    /// `desc`
+    /// Description of the config (the `desc` request parameter).
     pub description: Option<&'a str>,
-    /// `use`
+    /// Purpose of the config (the `use` request parameter).
     pub purpose: Option<&'a str>,
-    /// `effect`
+    /// Effect of the config (the `effect` request parameter).
     pub effect: Option<&'a str>,
-    /// `type`; an unknown one is treated as `text`.
+    /// Config type (the `type` request parameter); an unknown type is treated as `text`.
     pub kind: Option<&'a str>,
-    /// `schema`
+    /// Schema of the config (the `schema` request parameter).
     pub schema: Option<&'a str>,
-    /// `encryptedDataKey`
+    /// Encrypted data key of an encrypted config (the `encryptedDataKey` request parameter).
     pub encrypted_data_key: Option<&'a str>,
     /// Author, for callers without a login.
     pub source_user: Option<&'a str>,

@@ -42,7 +42,7 @@ impl Configs {
             kept.push(*id);
         }
         if !found && namespace.is_some() {
-            // Otherwise any authenticated user could find out which IDs a namespace has.
+            // Require read permission; otherwise any authenticated user could find out which IDs a namespace has.
             rights.visible(Kind::Config, namespace.as_ref())?;
         }
         Ok(kept)

@@ -52,11 +52,11 @@ impl Policy {
 /// Target and options of an import.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// The namespace.
+    /// The target namespace.
     pub namespace: NamespaceId,
     /// How existing configs are treated.
     pub policy: Policy,
-    /// The caller and its release routing.
+    /// The caller, including its release options.
     pub caller: Caller,
     /// Author, for callers without a login.
     pub source_user: String,
@@ -77,7 +77,7 @@ pub struct ImportItem {
     pub data_id: String,
     /// Group of the config.
     pub group: String,
-    /// The reason why it was not written or, in a dry run, what would happen to it.
+    /// The reason why the config was not written or, in a dry run, what would happen to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
@@ -113,7 +113,7 @@ enum ItemOutcome {
     /// Written, with an optional syntax warning.
     Written(Option<String>),
     Planned(&'static str, Option<String>),
-    /// Will become a step of the proposal.
+    /// The config will become a step of the proposal.
     Proposed(Publication, Expected),
     Exists,
     Refused(String),
@@ -140,7 +140,7 @@ impl Configs {
     /// Checks that the configs with these IDs can be exported to one file.
     ///
     /// # Errors
-    /// Two of them have the same name in different namespaces, which the format cannot represent.
+    /// Two of the configs have the same name in different namespaces, which the file format cannot represent.
     pub fn check_exportable(&self, ids: &[ConfigId]) -> Result<()> {
         let mut names = HashSet::new();
         for entry in ids.iter().filter_map(|id| self.state.by_id(*id)) {

@@ -37,7 +37,7 @@ pub struct UndoItem {
     pub(in crate::service) data_id: String,
     /// Empty for the stable version.
     pub(in crate::service) gray_name: String,
-    /// Whether it is a prompt or a skill.
+    /// Whether the item is a prompt or a skill.
     pub(in crate::service) is_resource: bool,
     pub(in crate::service) action: UndoEffect,
 }
@@ -61,7 +61,7 @@ pub(in crate::service) enum UndoEffect {
 struct VersionChanges {
     /// The first change. It contains the content before the release, unless it created the version.
     first: Option<History>,
-    /// The change of another release that follows the row that is read next.
+    /// The later change, made by another release, that follows the history row to be read next.
     next: Option<History>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,

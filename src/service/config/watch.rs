@@ -114,15 +114,16 @@ impl Drop for ListenGuard<'_> {
 #[derive(Debug)]
 struct Inner {
     watch: Watch,
-    /// A hash table that has just doubled would use more memory than the rest of a listener's state.
+    /// Slots by config key. A B-tree is used because a hash table that has just doubled would use more memory than the
+    /// rest of a listener's state.
     by_key: BTreeMap<ConfigKey, Slot>,
     /// Configs by slot.
     watched: Vec<Option<WatchedConfig>>,
     /// Configs that the client has requested but may not read, with the version that it has. It is not notified of them
     /// until it has permission.
     withheld: HashMap<ConfigKey, WithheldConfig>,
-    /// Notifications and responses must wait for a ReadIndex that began after this moment. `None` while there are no
-    /// watches.
+    /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
+    /// are no watches.
     asked: Option<Moment>,
     /// The namespace spelling of the last config that the client sent.
     spelling: Arc<ClientNamespaceSpelling>,
@@ -155,7 +156,7 @@ pub trait Pusher: Sized {
 /// A notification that a config has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConfigNotification<'a> {
-    /// The config.
+    /// The config that has changed.
     pub key: &'a ConfigKey,
     /// The client's spelling of the namespace; empty if it sent none.
     pub namespace: &'a str,
@@ -210,8 +211,8 @@ impl Configs {
 }
 
 impl ConfigWatch {
-    /// `came` is the connection time. The client may have received its versions from another node that is ahead of this
-    /// one.
+    /// Creates the watch state of a connection that was opened at `came`. The client may have received its versions
+    /// from another node that is ahead of this one.
     fn new(push: &Arc<ConfigPush>, who: &ListenerInfo<'_>, came: Moment) -> ConfigWatch {
         let watch = push.open(who.id, who.ip, who.tag, who.labels.cloned());
         let silence = UnreportedListens::of(who, push);
@@ -249,7 +250,7 @@ impl ConfigWatch {
             else {
                 return;
             };
-            // A notification is just as easily lost while the client handles the response as before it.
+            // A notification can also be lost while the client handles the response, so wait a little longer.
             let Some(ended) = last else { return };
             let until = (ended + POST_RESPONSE_DELAY).min(deadline);
             if clock::now() >= until {
@@ -374,7 +375,7 @@ impl Inner {
                 let slot = self.watch.add(&mut entry.key, entry.seen)?;
                 self.by_key.insert(entry.key.clone(), slot);
                 if self.watched.capacity() <= slot.0 {
-                    // Doubling would leave up to half of the memory unused.
+                    // Grow in small steps: doubling would leave up to half of the memory unused.
                     self.watched.reserve_exact(slot.0 / 4 + 4);
                 }
                 if self.watched.len() <= slot.0 {

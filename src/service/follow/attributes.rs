@@ -1,5 +1,5 @@
-//! Syncs the attributes of read-only copies, such as the type that SDKs use to parse a config. Notifications and MD5s
-//! cover only the content, and the attributes cannot be corrected locally.
+//! Syncs the attributes of read-only synced configs, such as the type that SDKs use to parse a config. Notifications
+//! and MD5s cover only the content, and the attributes cannot be corrected locally.
 
 use super::error::{Result, isolate_failure};
 use super::follower::Follower;

@@ -59,7 +59,7 @@ struct CheckState {
 }
 
 impl Follower {
-    /// Checks until the future is dropped.
+    /// Runs the periodic verification of the sync until the future is dropped.
     pub(super) async fn run_checks(&self) {
         let (mut check, mut next, mut rounds) = (CheckState::default(), clock::now(), 0);
         loop {
@@ -210,7 +210,8 @@ impl Follower {
             ours.retain(|(at, _)| is_copied(at));
             theirs.retain(|(at, _)| is_copied(at));
             if difference(&theirs, &ours, |_| false).is_some() {
-                // Remote copies are not copied back, and pre-existing persistent instances stay local.
+                // Instances that were themselves synced to the remote registry are not synced back, and pre-existing
+                // persistent instances stay local.
                 let listed = client.all_service_instances(key, product).await?;
                 theirs.retain(|(at, _)| !listed.iter().any(|one| one.is_copy && endpoint_of(one) == *at));
                 let is_there = |at: &_| listed.iter().any(|one| endpoint_of(one) == *at);

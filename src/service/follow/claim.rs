@@ -1,5 +1,5 @@
 //! Ensures that only one cluster syncs with a registry, and that the registry is still the same one. Two clusters would
-//! copy each other's copies, so a marker config in the remote registry names the one that syncs.
+//! re-sync each other's synced data, so a marker config in the remote registry names the cluster that syncs.
 
 use super::error::{FollowError, Result};
 use super::follower::Follower;
@@ -55,7 +55,7 @@ impl Follower {
         }
         match follower(client).await? {
             Some(id) if id == self.cluster() => Ok(()),
-            // The marker may have been deleted.
+            // The marker config may have been deleted, so write it again.
             None => claim(client, self.cluster()).await,
             Some(other) => {
                 let why = format!("cluster {other} has taken over the sync, so this cluster has paused it");
@@ -65,7 +65,8 @@ impl Follower {
         }
     }
 
-    /// A site gets a new ID when it is restored from a backup. This cluster may then have the only copy of newer data.
+    /// Verifies the cluster ID of the other site. A site gets a new ID when it is restored from a backup, and this
+    /// cluster may then have the only copy of newer data.
     async fn verify_site(&self, id: String) -> Result<()> {
         let kept = self.report().kept.clone();
         if kept.site == id {

@@ -38,7 +38,7 @@ impl SyncedKind for RemoteConfigs {
         factor: 9,
         max: Duration::from_secs(60),
     };
-    /// Changed configs must be read for copying anyway.
+    /// No limit, because changed configs must be read for copying anyway.
     const CHANGED_MAX: usize = usize::MAX;
 
     fn local_changes(changes: &LocalChanges) -> &PendingNames<ConfigKey> {
@@ -180,7 +180,7 @@ impl Follower {
         keys
     }
 
-    /// Compares both sides. Returns the notes to store or delete, and the configs to copy or remove.
+    /// Compares both sides. Returns the sync records to store or delete, and the configs to copy or remove.
     fn differences(
         &self,
         theirs: &RemoteConfigs,
@@ -226,7 +226,7 @@ impl Follower {
         for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
             memory.config_done(gone);
         }
-        // Configs that are now in sync are recorded only after this.
+        // Count the configs that have just become equal, because their sync records are stored only later.
         let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();

@@ -1,4 +1,4 @@
-//! Finishes a sync: lists the clients that still use the remote registry, and withdraws the copies.
+//! Finishes a sync: lists the clients that still use the remote registry, and removes the synced instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Follow {
         let Some((task, report)) = self.task()? else {
             return Ok(found);
         };
-        // A site that is lost can no longer be brought in sync.
+        // If the other site is unreachable, it can no longer be brought in sync.
         if task.is_read_only && Pool::default().connect(&task).await.is_err() {
             return Ok(found);
         }
@@ -104,7 +104,7 @@ impl Follow {
         Ok(found)
     }
 
-    /// All notes in the replicated state.
+    /// Returns all sync records in the replicated state.
     async fn stored_notes(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
         let state = Arc::clone(&self.state);
         let noted = tokio::task::spawn_blocking(move || {
@@ -181,7 +181,7 @@ async fn add_registered(
         let known = one.ephemeral.or_else(|| kinds.get(&service).copied());
         let is_ephemeral = match known {
             Some(is_ephemeral) => is_ephemeral,
-            // Nacos 1 and 2 do not list it.
+            // Nacos 1 and 2 do not list whether an instance is ephemeral.
             None => client
                 .is_ephemeral(id.as_public_str(), one)
                 .await?
@@ -220,7 +220,7 @@ async fn add_connected(client: &mut Client, users: &mut BTreeSet<RemainingClient
 }
 
 impl Follower {
-    /// Withdraws the copies on both sides and deletes the task. Retries until it succeeds.
+    /// Removes the synced instances on both sides and deletes the task. Retries until it succeeds.
     pub(super) async fn end(self: &Arc<Self>) {
         while let Err(error) = self.try_to_end().await {
             self.record_failure(SyncLoopKind::Ending, &error);
@@ -249,7 +249,7 @@ impl Follower {
         Ok(follow.edit(SyncEdit::End, &Caller::follower()).await?)
     }
 
-    /// Adds a note for everything that is now in sync. The most recent copies may not have one yet.
+    /// Adds a sync record for every item that is now in sync. The most recently copied items may not have one yet.
     async fn add_notes_for_synced(self: &Arc<Self>, notes: &mut BTreeMap<SyncKey, SyncRecord>) -> Result<()> {
         sleep(LIST_VISIBILITY_DELAY).await;
         let mut tools = SyncContext::new(Arc::clone(self));
@@ -291,8 +291,9 @@ impl Follower {
         Ok(())
     }
 
-    /// Converts the notes of the task into the base for a later export or task. Notes of read-only copies are dropped:
-    /// a site that was restored from a backup would appear to have changed everything that is newer locally.
+    /// Converts the sync records of the task into the sync base for a later export or task. Records of read-only
+    /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything that is
+    /// newer locally.
     fn final_notes(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
         if self.task.is_read_only || !self.parts.follow.stores_base() {
             return notes.into_keys().map(|about| (about, None)).collect();
@@ -312,7 +313,7 @@ impl Follower {
         others.chain(namespaces).map(base).collect()
     }
 
-    /// Removes the remote copies as if their applications had stopped.
+    /// Removes the instances that were synced to the remote registry, as if their applications had stopped.
     async fn remove_remote_copies(&self) -> Result<()> {
         let mut pool = Pool::default();
         pool.connect(&self.task).await?;

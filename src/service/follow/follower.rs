@@ -36,8 +36,8 @@ pub(super) struct Follower {
     pub(super) task: SyncTask,
     /// The removals that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
-    /// Read-locked during each heartbeat. Code that removes copies takes the write lock to wait for heartbeats in
-    /// flight.
+    /// Read-locked during each heartbeat. Code that removes synced instances takes the write lock to wait for
+    /// heartbeats in flight.
     pub(super) beating: RwLock<()>,
     /// Held while the namespaces of both sides are compared.
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
@@ -126,7 +126,7 @@ impl Follower {
         self.parts.registry.discovery.now_ms()
     }
 
-    /// ID of this cluster, with which its copies are marked.
+    /// ID of this cluster, which is written to the metadata of the instances that it syncs to the remote registry.
     pub(super) fn cluster(&self) -> &str {
         self.parts.follow.node.cluster_id()
     }

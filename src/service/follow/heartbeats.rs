@@ -1,4 +1,4 @@
-//! Sends heartbeats for the instance copies in the remote registry.
+//! Sends heartbeats for the instances that were synced to the remote registry.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use domain::follow::{Registered, without_heartbeat_settings};
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
-/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a copy is marked unhealthy.
+/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a synced instance is marked unhealthy.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of heartbeats that one connection sends per round. Over a network, this takes a second or two.
 const HEARTBEATS_PER_CONNECTION: usize = 100;
@@ -23,7 +23,8 @@ const HEARTBEATS_PER_CONNECTION: usize = 100;
 const WORKERS_MAX: usize = 64;
 
 impl Follower {
-    /// Sends heartbeats for all remote copies, starting immediately because they may be about to expire.
+    /// Sends heartbeats for all instances that were synced to the remote registry, starting immediately because they
+    /// may be about to expire.
     pub(super) async fn keep_alive(&self) {
         let mut pool = Pool::default();
         loop {
@@ -38,7 +39,7 @@ impl Follower {
     }
 
     async fn send_all_heartbeats(&self, pool: &mut Pool) -> Result<()> {
-        // Let the copies expire once another cluster has taken over the sync.
+        // Let the synced instances expire once another cluster has taken over the sync.
         let is_displaced = !self.report().displaced_by.is_empty();
         let copies: Vec<_> = self.memory().remote_copies().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
@@ -92,13 +93,13 @@ impl Follower {
                 .services
                 .get(service)
                 .and_then(|it| it.remote_copy(endpoint));
-            // The copy may have been removed since this round began.
+            // The synced instance may have been removed since this round began.
             let Some(copy) = copy else { return Ok(()) };
             copy.cloned()
         };
         let discovery = &self.parts.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        // A copy must be removed when its original is gone, even while the sync is paused.
+        // A synced instance must be removed when its source instance is gone, even while the sync is paused.
         let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
             return Ok(());
         };
@@ -114,7 +115,7 @@ impl Follower {
             to_full_instance(service, endpoint, &content, true),
         );
         self.mark(&mut copy);
-        // A heartbeat would mark the copy healthy again.
+        // A heartbeat would mark the synced instance healthy again.
         if !(content.healthy && client.beat(id.as_public_str(), &copy, product).await?) {
             client.register_instance(id.as_public_str(), &copy).await?;
         }

@@ -6,16 +6,16 @@ use domain::follow::SyncPlan;
 use domain::model::ServiceKey;
 use domain::naming::LocalInstances;
 
-/// Instance counts.
+/// Numbers of instances, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct InstanceCounts {
-    /// Local copies.
+    /// Number of instances that were synced from the remote registry.
     pub(super) copies: u64,
-    /// Registered locally by applications.
+    /// Number of instances that applications have registered in this cluster.
     pub(super) here: u64,
-    /// Registered remotely by applications.
+    /// Number of instances that applications have registered in the remote registry.
     pub(super) there: u64,
-    /// Local persistent instances.
+    /// Number of local persistent instances.
     pub(super) persistent: u64,
 }
 

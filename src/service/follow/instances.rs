@@ -32,8 +32,8 @@ pub(super) struct RemoteServices {
     tallies: ServiceInstanceCounts,
     /// Services that must be compared again, even if nothing changes.
     unfinished: BTreeSet<ServiceKey>,
-    /// The subset with pending removals. Removals are evaluated together, so these services are part of every
-    /// comparison.
+    /// The services in `unfinished` that have pending removals. Removals are evaluated together, so these services are
+    /// part of every comparison.
     removing: BTreeSet<ServiceKey>,
 }
 

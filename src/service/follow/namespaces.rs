@@ -14,7 +14,8 @@ use engine::error::Error;
 impl Follower {
     /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
     pub(super) async fn namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
-        // Several loops call this. One must not create a namespace that another has just seen deleted.
+        // Several loops call this function. The lock prevents one from creating a namespace that another has just seen
+        // deleted.
         let _alone = self.comparing_namespaces.lock().await;
         let listed = client.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();

@@ -1,4 +1,4 @@
-//! Names that have changed and are waiting to be compared.
+//! Config and service names that have changed and are waiting to be compared.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -33,7 +33,7 @@ impl LocalChanges {
         Recording(self)
     }
 
-    /// Called on the applier's thread. Never waits.
+    /// Records changes of the replicated state. Called on the applier's thread; never blocks.
     pub fn on_state(&self, events: &[Event]) {
         if !self.is_followed.load(Ordering::Acquire) {
             return;
@@ -47,7 +47,7 @@ impl LocalChanges {
         }
     }
 
-    /// Called under the lock of the registry. Never waits.
+    /// Records changes of the service registry. Called under the registry lock; never blocks.
     pub fn on_registry(&self, events: &[RegistryEvent]) {
         if !self.is_followed.load(Ordering::Acquire) {
             return;

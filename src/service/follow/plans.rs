@@ -21,9 +21,9 @@ use domain::model::{Endpoint, ServiceKey};
 use domain::naming::LocalInstances;
 use domain::state::NAMING_BATCH_MAX;
 
-/// A local copy to register, update or remove.
+/// An instance synced from the remote registry that must be registered, updated or removed locally.
 type LocalCopyChange = (ServiceKey, Endpoint, Option<Registered>);
-/// An instance note to store or remove.
+/// An instance sync record to store or remove.
 type InstanceNoteChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
 
 impl Follower {
@@ -50,13 +50,13 @@ impl Follower {
                         .drain(..)
                         .map(|(at, copy)| (service.clone(), at, copy)),
                 ),
-                // Leave the copies unchanged: they are needed to detect what has changed remotely.
+                // Leave the synced instances unchanged: they are needed to detect what has changed remotely.
                 Err(error) => self
                     .memory()
                     .set_service_failure(service, Some(error.to_string())),
             }
         }
-        // Register copies before removing others, so that no service is left without instances.
+        // Register synced instances before removing others, so that no service is left without instances.
         copies.sort_by_key(|(.., copy)| copy.is_none());
         self.store_copies(copies).await?;
         self.apply_remote_changes(pool, plans).await?;
@@ -131,7 +131,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Sends the remote requests of some plans, and stops tracking the removed copies.
+    /// Sends the remote requests of some plans, and stops tracking the synced instances that were removed.
     pub(super) async fn apply_remote_changes(
         &self,
         pool: &mut Pool,
@@ -141,7 +141,7 @@ impl Follower {
             !(plan.writes.is_empty() && plan.ended.is_empty() && plan.removed.is_empty())
         });
         if plans.iter().any(|(_, plan)| !plan.ended.is_empty()) {
-            // A heartbeat in flight would register the copy again.
+            // A heartbeat in flight would register the removed instance again.
             drop(self.beating.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
@@ -239,7 +239,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Stores notes, first in the log and then in memory.
+    /// Stores instance sync records in the Raft log, then in memory.
     async fn store_instance_notes(&self, notes: Vec<InstanceNoteChange>) -> Result<()> {
         let stored = notes
             .iter()
@@ -260,7 +260,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Removes all local copies of some services.
+    /// Removes all instances of these services that were synced from the remote registry.
     pub(super) async fn remove_copies(&self, services: &BTreeMap<ServiceKey, LocalInstances>) -> Result<()> {
         let mut copies = Vec::new();
         for (service, sides) in services {
@@ -269,7 +269,7 @@ impl Follower {
         self.store_copies(copies).await
     }
 
-    /// Registers, updates and removes local copies.
+    /// Registers, updates and removes the instances that are synced from the remote registry.
     async fn store_copies(&self, copies: Vec<LocalCopyChange>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
             let edit = SyncEdit::Copy(part.to_vec());

@@ -30,8 +30,8 @@ use engine::error::Error;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Preview {
-    /// Whether a sync base shows which side has changed. Without one, everything that exists on only one side counts as
-    /// new.
+    /// Whether a sync base (the last state known to be equal on both sides) shows which side has changed. Without one,
+    /// everything that exists on only one side counts as new.
     pub has_base: bool,
     /// Writes to the remote registry.
     pub there: Vec<PlannedWrite>,
@@ -43,7 +43,7 @@ pub struct Preview {
     pub warnings: Vec<String>,
 }
 
-/// One write.
+/// A write that the initial sync would make.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -52,7 +52,7 @@ pub struct PlannedWrite {
     pub item: String,
     /// `create`, `update` or `delete`.
     pub action: &'static str,
-    /// Whether it discards a change of the side that is written.
+    /// Whether the write discards a change on the side that it writes to.
     pub is_conflict: bool,
 }
 
@@ -110,7 +110,7 @@ fn action(exists: bool) -> &'static str {
     if exists { "update" } else { "create" }
 }
 
-/// Compares both sides, and sets the bases of the task. With `ignores_base`, it adopts none.
+/// Compares both sides, and selects the sync bases that the task uses. With `ignores_base`, it selects none.
 pub(super) async fn preview(
     parts: &Arc<FollowerParts>,
     task: &mut SyncTask,
@@ -139,7 +139,7 @@ pub(super) async fn preview(
             .extend(matching_registries(&base, &addresses, |key| theirs.md5(key)));
         task.bases.sort_unstable();
         task.bases.dedup();
-        // Below that level, only the notes of a running task exist.
+        // Below the feature level that stores a sync base, only the sync records of a running task exist.
         task.bases.retain(|_| parts.follow.stores_base());
         tools.follower = open(parts, task).await?;
     }

@@ -8,7 +8,7 @@ use domain::model::{ConfigKey, Md5, NamespaceId};
 /// All remote configs in the synced namespaces.
 #[derive(Debug, Default)]
 pub(super) struct RemoteConfigs {
-    /// Keyed by namespace ID.
+    /// The remote configs of each namespace, keyed by namespace ID.
     lists: BTreeMap<Box<str>, List>,
 }
 
@@ -17,7 +17,7 @@ pub(super) struct RemoteConfigs {
 struct List {
     /// MD5s of the remote configs; `None` for those that are not synced.
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
-    /// Number of configs that the registry counts in addition to these.
+    /// Number of configs that the remote registry counts but does not list in `md5s`.
     others: i64,
     /// Unexplained difference in the number of configs at the last count.
     unexplained: i64,
@@ -129,7 +129,8 @@ impl RemoteConfigs {
     }
 }
 
-/// The marker config is not synced, because it differs between the two sides.
+/// Whether a config is synced. The marker config, which names the syncing cluster, is not, because it differs between
+/// the two sides.
 pub(super) fn is_synced(key: &ConfigKey) -> bool {
     key.is_storable() && !(key.data_id() == MARKER.2 && key.group() == MARKER.1)
 }

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use domain::follow::{RemovalDecision, TEXT_BYTES_MAX};
 
-/// Time without a response from the remote registry after which local copies count as stale, in milliseconds.
+/// Time without a response from the remote registry after which the data synced from it counts as stale, in
+/// milliseconds.
 const STALE_MS: i64 = 30_000;
 /// Maximum number of names in each list.
 pub(super) const NAMES_MAX: usize = 100;
@@ -28,9 +29,9 @@ pub struct Report {
     pub instances_ms: i64,
     /// Number of configs that are equal on both sides.
     pub configs: u64,
-    /// Number of local copies of remote instances.
+    /// Number of instances that were synced from the remote registry to this cluster.
     pub copies_here: u64,
-    /// Number of remote copies of local instances.
+    /// Number of instances that were synced from this cluster to the remote registry.
     pub copies_there: u64,
     /// Number of instances that applications have registered in the remote registry.
     pub registered_there: u64,
@@ -49,11 +50,11 @@ pub struct Report {
     /// Number of services and configs for which applications have received different data on the two sides for ten
     /// seconds.
     pub difference_count: u64,
-    /// The first of these differences, each with its reason.
+    /// The first differences, up to the list limit, each with its reason.
     pub differences: Vec<String>,
     /// The cluster that syncs with the remote registry instead of this one; empty if there is none.
     pub displaced_by: String,
-    /// What could not be copied, and why.
+    /// The items that could not be copied, each with its reason.
     pub failures: Vec<String>,
     /// Kinds of resources that are never copied, and why.
     pub left_out: Vec<String>,
@@ -161,8 +162,8 @@ impl Report {
         (compared_ms > 0).then(|| (now_ms - compared_ms).max(0))
     }
 
-    /// Number of local copies that may be stale because the remote registry does not respond. Includes configs if they
-    /// are read-only copies.
+    /// Number of synced instances that may be stale because the remote registry does not respond. Includes configs if
+    /// they are synced read-only.
     pub(super) fn stale(&self, is_read_only: bool, now_ms: i64) -> u64 {
         if now_ms - self.heard_ms <= STALE_MS {
             return 0;

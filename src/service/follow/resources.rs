@@ -92,8 +92,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Adds a version locally. For a read-only copy, also updates the state, labels and settings of an existing
-    /// version. Content is never replaced, because no history would keep it.
+    /// Adds a version locally. In a read-only synced namespace, also updates the state, labels and settings of an
+    /// existing version. Content is never replaced, because no history would keep it.
     async fn copy_version(&self, client: &mut Client, mut copy: VersionCopy) -> Result<()> {
         let (resources, overwrites) = (&self.parts.resources, self.task.is_read_only);
         match resources.differences(&copy, copy.md5)? {

@@ -10,7 +10,8 @@ use domain::follow::{InstanceOrigin, Registered, RemoteInstance, RemoteService};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Instance, LocalInstances};
 
-/// Metadata key that marks a remote copy. Its value is the ID of the cluster that created the copy.
+/// Metadata key that marks an instance as synced to the remote registry. Its value is the ID of the cluster that synced
+/// it.
 pub(super) const COPY_MARKER_KEY: &str = "rnacos.follow";
 /// Number of services that are read under one lock of the registry.
 const READ_BATCH_SIZE: usize = 16;
@@ -63,7 +64,7 @@ impl Follower {
         Ok(read)
     }
 
-    /// The instances of a service by their kind.
+    /// Partitions the instances of a service into ephemeral and persistent ones.
     async fn partition_by_kind(
         &self,
         client: &mut Client,
@@ -114,7 +115,7 @@ impl Follower {
         Ok(there)
     }
 
-    /// The content of a remote instance without the copy marker, and its origin.
+    /// Returns a remote instance without the sync marker in its metadata, and its origin.
     pub(super) fn read(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
         let made = match metadata.remove(COPY_MARKER_KEY) {
@@ -179,14 +180,14 @@ impl Follower {
         found
     }
 
-    /// Marks an instance as a copy made by this cluster.
+    /// Adds the metadata that marks an instance as synced by this cluster.
     pub(super) fn mark(&self, copy: &mut FullInstance) {
         copy.metadata
             .insert(COPY_MARKER_KEY.to_owned(), self.cluster().to_owned());
     }
 }
 
-/// Whether a remote instance has the marker of the cluster with this ID.
+/// Whether the metadata of a remote instance marks it as synced by the cluster with this ID.
 pub(super) fn has_mark(instance: &FullInstance, cluster: &str) -> bool {
     instance
         .metadata
@@ -194,7 +195,7 @@ pub(super) fn has_mark(instance: &FullInstance, cluster: &str) -> bool {
         .is_some_and(|made| made == cluster)
 }
 
-/// Replaces the marker with one that shows that the copy was removed.
+/// Replaces the sync marker in the metadata with one that shows that the synced instance was removed.
 pub(super) fn unmark(copy: &mut FullInstance) {
     copy.metadata.insert(COPY_MARKER_KEY.to_owned(), String::new());
 }

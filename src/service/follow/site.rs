@@ -52,7 +52,7 @@ impl Follow {
         }
     }
 
-    /// Address of the remote registry, which is shown to operators next to copies of its instances.
+    /// Address of the remote registry, which is shown to operators next to the instances synced from it.
     pub fn address(&self) -> Option<String> {
         self.state.sync_task().map(|task| task.address())
     }

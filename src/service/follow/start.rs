@@ -129,7 +129,7 @@ impl Follow {
         Ok(claim::follower(client).await?.unwrap_or_default())
     }
 
-    /// Returns the marker `other` if this cluster may replace it.
+    /// Returns `other`, the claim of another cluster on the remote registry, if this cluster may replace it.
     fn may_claim(&self, other: String, take_over: bool) -> Result<String> {
         if other.is_empty() || other == self.node.cluster_id() || take_over {
             return Ok(other);
@@ -140,7 +140,7 @@ impl Follow {
         )))
     }
 
-    /// Replaces `other` with this cluster's marker, and returns that marker.
+    /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
     async fn claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
         if self.may_claim(other, take_over)? != own {

@@ -1,4 +1,4 @@
-//! Reads and writes the sync base (`domain::follow::base`).
+//! Reads and writes the sync base: the last state known to be equal on both sides (`domain::follow::base`).
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};
 
 impl Follow {
-    /// The complete sync base. The notes of a running task count as the base for its registry. Blocks the thread.
+    /// The complete sync base. The sync records of a running task count as the base for its registry. Blocks the
+    /// thread.
     ///
     /// # Errors
     /// The tables cannot be read.
@@ -37,7 +38,7 @@ impl Follow {
         Ok(base)
     }
 
-    /// Whether the cluster can store a base.
+    /// Whether the feature level of the cluster supports storing a sync base.
     pub fn stores_base(&self) -> bool {
         self.state.has(Feature::SyncBase)
     }
@@ -63,7 +64,7 @@ impl Follow {
             .map_err(unreadable)
     }
 
-    /// Stores and removes base entries. Skips synced namespaces, whose notes are written only by the sync.
+    /// Stores and removes sync base entries. Skips synced namespaces, whose records are written only by the sync.
     ///
     /// # Errors
     /// The feature level is below 5; otherwise as for any write.
@@ -109,7 +110,7 @@ impl Follow {
         self.store_base(moved.collect()).await
     }
 
-    /// Stores sync notes. Each keeps the conflict of the note that it replaces.
+    /// Stores sync records. Each keeps the conflict of the record that it replaces.
     pub(super) async fn update_notes(
         &self,
         mut notes: Vec<(SyncKey, Option<SyncRecord>)>,

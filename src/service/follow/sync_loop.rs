@@ -33,9 +33,9 @@ const BATCH_DELAY: Duration = Duration::from_millis(30);
 pub(super) enum Scope<K> {
     /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
     Listed(u64),
-    /// Everything that is known.
+    /// All resources that are currently known.
     All,
-    /// What has changed.
+    /// Only the resources that have changed.
     Changed(HashSet<K>),
 }
 
@@ -234,7 +234,7 @@ async fn sync_incrementally<S: SyncedKind>(
         }
         subject.read(tools, &changed).await?;
         if follower.task.is_read_only && !changed.is_empty() {
-            // What was read may come from a site that has just been restored.
+            // The data that was just read may come from a site that has just been restored, so verify its identity.
             follower.verify_claim(tools.pool.first()?).await?;
         }
         if let Scope::Changed(names) = &mut scope {

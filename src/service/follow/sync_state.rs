@@ -19,7 +19,7 @@ const RETRY_BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// Maximum length of a failure message in a report, in characters.
 const FAILURE_CHARS_MAX: usize = 200;
 
-/// The MD5s of both sides.
+/// The MD5s of a config on the two sides of the sync.
 pub(super) type Md5Pair = (Option<Md5>, Option<Md5>);
 
 /// A category of failures whose list is replaced as a unit.
@@ -60,7 +60,7 @@ pub(super) struct SyncState {
     pub(super) config_removals: BothSides<RemovalGuard<ConfigKey>>,
     /// Removals of persistent instances, by the side from which they are removed.
     pub(super) persistent_removals: BothSides<RemovalGuard<(ServiceKey, Endpoint)>>,
-    /// Removals of local copies.
+    /// Pending removals of instances that were synced from the remote registry.
     pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,
     config_failures: HashMap<ConfigKey, Failure>,
     service_failures: HashMap<ServiceKey, String>,
@@ -84,7 +84,7 @@ impl<T> BothSides<T> {
 }
 
 impl SyncState {
-    /// Restores a note from the replicated state.
+    /// Restores a sync record from the replicated state.
     pub(super) fn restore(&mut self, about: SyncKey, note: SyncRecord) {
         let (service, target, endpoint) = match (about, note) {
             (SyncKey::Config(key), SyncRecord::Agreed { agreed, .. }) => {
@@ -100,7 +100,7 @@ impl SyncState {
         known.set_sync_record(target, &endpoint, Some(note));
     }
 
-    /// Whether any note was restored.
+    /// Whether any sync record was restored.
     pub(super) fn has_base(&self) -> bool {
         !(self.configs.is_empty() && self.services.is_empty() && self.base_namespaces.is_empty())
     }
@@ -123,7 +123,7 @@ impl SyncState {
         self.config_failures.keys().cloned()
     }
 
-    /// The copies in the remote registry.
+    /// The instances that were synced to the remote registry.
     pub(super) fn remote_copies(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         self.services.iter().flat_map(|(service, known)| {
             let copies = known.remote_copies();

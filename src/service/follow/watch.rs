@@ -35,7 +35,7 @@ pub(super) const SYNC_MARKER_SERVICE: (&str, &str, &str) =
 /// A name to subscribe to, with the version that was last read. Services have no version.
 type WatchRequest<K> = (K, Option<Md5>);
 
-/// A name that can be watched for notifications.
+/// A config or service name that can be watched for notifications.
 pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
     /// The SDK module that its connections report.
     const MODULE: Module;
@@ -57,7 +57,7 @@ pub(super) struct Watch<K> {
     wishes: Mutex<HashMap<K, Option<Md5>>>,
     wished: Notify,
     is_connected: AtomicBool,
-    /// Number of times that contact was lost.
+    /// Number of times that the connection to the remote registry was interrupted.
     breaks: AtomicU64,
 }
 
@@ -99,8 +99,8 @@ impl<K: Watched> Watch<K> {
         self.is_connected.load(Ordering::Acquire)
     }
 
-    /// Number of the current contact period, if a restart of the remote registry would end it. Nacos 1 has no gRPC, but
-    /// it is polled every second and takes much longer to start.
+    /// Returns the connection epoch, which changes when the remote registry may have restarted; `None` if a restart
+    /// would go unnoticed. Nacos 1 has no gRPC, but it is polled every second and takes much longer to start.
     pub(super) fn contact(&self, product: Product) -> Option<u64> {
         let breaks = self.breaks.load(Ordering::Acquire);
         (self.is_connected() || product == Product::Nacos1).then_some(breaks)

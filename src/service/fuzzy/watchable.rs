@@ -33,7 +33,7 @@ pub trait Watchable: Named {
     /// blocking is allowed.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
-    /// Waits until this node knows at least what a client could know at that moment.
+    /// Waits until this node knows at least what a client could have known at the given point in time.
     fn caught_up(
         services: &Services,
         asked: Moment,

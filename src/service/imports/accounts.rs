@@ -73,7 +73,7 @@ impl Access {
             lock(&options.foreseen.users).insert(it.user.clone());
         }
         if is_guessable.unwrap_or(false) {
-            // This is the case for the default users of older Nacos and r-nacos versions.
+            // The default users of older Nacos and r-nacos versions have their name as password.
             "the password is the same as the username: change it".clone_into(&mut done.why);
         }
         Ok(done)

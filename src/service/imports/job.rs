@@ -421,7 +421,7 @@ fn stored(folder: &Path) -> Option<JobStatus> {
     .ok()
 }
 
-/// Replaces the file atomically, so that a crash leaves the previous one intact.
+/// Writes the job status file atomically, so that a crash leaves the previous one intact.
 fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
     engine::atomic_file::replace(&folder.join(STATUS_FILE), fs::File::options(), |file| {
         file.write_all(&serde_json::to_vec(status)?)

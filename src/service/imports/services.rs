@@ -125,7 +125,7 @@ impl ServiceRegistry {
         Ok(done)
     }
 
-    /// The settings that this server supports, and a note for each unsupported part.
+    /// The service settings that this server supports, and a warning for each unsupported part.
     fn wanted_settings(&self, it: Service) -> Result<(Settings, Vec<String>)> {
         let mut notes = Vec::new();
         let mut wanted = Settings {

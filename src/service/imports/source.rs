@@ -66,7 +66,7 @@ impl Source {
         Source(From::File(Box::new(file)))
     }
 
-    /// Whether it is a running server, which lists all its configs.
+    /// Whether the source is a running server, which lists all its configs.
     pub(super) fn is_running(&self) -> bool {
         matches!(self.0, From::Running(..))
     }

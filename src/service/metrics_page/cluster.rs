@@ -133,7 +133,7 @@ pub(in crate::service) fn peers(page: &mut Page, peers: &[PeerView], unknown: u6
     page.count(&names::PEER_UNKNOWN, &[], unknown);
 }
 
-/// A metric and the function that reads it from a lane.
+/// A metric, and the function that reads it from the statistics of one message class of a peer connection.
 type LaneFamily = (&'static names::Family, fn(&LaneView) -> u64);
 
 fn lane_name(class: MessageClass) -> &'static str {

@@ -16,7 +16,7 @@ use domain::model::{NamespaceId, validate};
 use domain::state::{Feature, Reader};
 use engine::error::{Error, Result};
 
-/// What a quota applies to.
+/// The group or namespace that a quota applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// A group in all namespaces together.
@@ -53,13 +53,13 @@ impl Default for Quota {
 /// A change of a quota; `None` keeps the current value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaChange {
-    /// See [`Quota`].
+    /// New maximum number of configs.
     pub quota: Option<u32>,
-    /// See [`Quota`].
+    /// New maximum content size, in bytes.
     pub max_size: Option<u32>,
-    /// See [`Quota`].
+    /// New maximum number of parts of an aggregated config.
     pub max_aggr_count: Option<u32>,
-    /// See [`Quota`].
+    /// New maximum size of one part of an aggregated config, in bytes.
     pub max_aggr_size: Option<u32>,
 }
 

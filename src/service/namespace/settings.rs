@@ -16,7 +16,7 @@ use domain::state::Feature;
 use domain::syntax;
 use engine::error::{Error, Result};
 
-/// Maximum length of a key that may differ between environments, in bytes.
+/// Maximum length of a config key that is marked as an expected difference between environments, in bytes.
 const KEY_BYTES_MAX: usize = 512;
 
 /// All settings of a namespace.
@@ -37,11 +37,11 @@ pub struct NamespaceSettingsView {
 /// A change of the settings. It adds and removes individual keys, so that two users can edit the list concurrently.
 #[derive(Debug, Default)]
 pub struct SettingsChange {
-    /// The new colour, or none; `None` keeps it.
+    /// The new colour: `Some(None)` removes it, and `None` keeps it.
     pub colour: Option<Option<Colour>>,
-    /// Keys to add to the list of keys that may differ.
+    /// Config keys to mark as expected differences between environments.
     pub allowed: BTreeSet<String>,
-    /// Keys to remove from the list of keys that may differ.
+    /// Config keys to remove from the expected differences between environments.
     pub forbidden: BTreeSet<String>,
 }
 

@@ -302,7 +302,7 @@ impl ServiceRegistry {
         }
         if kind.is_none() {
             let namespace = service.namespace_id();
-            // The text is recorded from Nacos, including the fields of a Java class.
+            // The message is copied from Nacos, including the fields of a Java class.
             return Err(rejection(
                 NamingRejection::Instance,
                 format!(
@@ -455,7 +455,7 @@ impl ServiceRegistry {
         patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
-        // Operator overrides for copies of ephemeral instances apply only locally.
+        // Operator overrides for ephemeral instances that were synced from another site apply only locally.
         if self.kind(service) == Some(Kind::Persistent) {
             self.log.check_locally_owned(caller, &service.namespace_id())?;
         }
@@ -473,7 +473,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// As [`Registry::place_of`].
+    /// Returns the endpoint under which the registry stores an instance, whose address may be spelled differently.
     fn place_of(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
             .with_registry(|registry, _| registry.find_endpoint(service, there))
@@ -526,7 +526,8 @@ fn service_not_found(service: &ServiceKey) -> Error {
     )
 }
 
-/// Any number is accepted, as in Nacos. Above 1, a service is always protected; below 0, never.
+/// Validates the protection threshold. Any number is accepted, as in Nacos. Above 1, a service is always protected;
+/// below 0, never.
 fn check_threshold(set: &ServiceMetadata) -> Result<()> {
     if set.protect_threshold.is_finite() {
         Ok(())

@@ -76,7 +76,7 @@ struct Subscription {
     slot: Slot,
     /// Shared with the client's other subscriptions that have the same filter.
     filter: Arc<Filter>,
-    /// The state that the client knows, from a response or from an acknowledged push.
+    /// The version of the service that the client knows, from a response or from an acknowledged push.
     known: Stamp,
     /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. An `Instant` has twice the size.
     held_until_us: u64,
@@ -150,7 +150,7 @@ impl NamingClient {
             let room = room.min(
                 INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
             );
-            // Repeated registrations need no additional space.
+            // Repeated registrations do not count against the instance limit.
             let is_new =
                 |(endpoint, ..): &&(Endpoint, Instance, bool)| registry.instance(service, endpoint).is_none();
             if set.len() > room && set.iter().filter(is_new).count() > room {
@@ -278,7 +278,7 @@ impl NamingClient {
 
     /// The value of [`Subscription::held_until_us`] for a response that is sent now.
     fn earliest_push_us(&self) -> u64 {
-        // Cannot overflow before 500,000 years.
+        // The microsecond count cannot overflow for 500,000 years.
         (clock::now() + POST_RESPONSE_DELAY - self.opened).as_micros() as u64
     }
 
@@ -313,7 +313,8 @@ impl NamingClient {
     /// Removes the subscriptions and instances of a closed connection.
     ///
     /// NOTE: instances are not removed if this node is shutting down. Its clients then register on other nodes
-    /// immediately, while peers keep their copies for the grace period. Subscribers therefore always see the instances.
+    /// immediately, while peers keep their replicas of the instances for the grace period. Subscribers therefore always
+    /// see the instances.
     pub fn leave(&self) {
         self.end_subscriptions();
         if self.stopping.has_begun() || bugs::keeps_instances() {
@@ -401,7 +402,7 @@ impl NamingClient {
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
-    /// The instance list to push now, with its stamp. `None` if the client already knows that state or is not
+    /// The instance list to push now, with its version stamp. `None` if the client already knows that state or is not
     /// subscribed.
     pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
         let (filter, known) = {

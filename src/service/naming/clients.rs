@@ -24,7 +24,7 @@ use engine::push::{NamingClientInfo, NamingWatcher};
 pub struct NamingClientView {
     /// ID of the client.
     pub id: String,
-    /// True if its instances are removed when it disappears.
+    /// True if the client's instances are removed when the client disappears.
     pub ephemeral: bool,
     /// Time of the last registration, as Unix time in milliseconds.
     pub updated_ms: u64,
@@ -42,7 +42,7 @@ pub(in crate::service) struct NamingClientReport {
     port: u16,
     agent: String,
     app: String,
-    /// Namespace, group and name of each service that it subscribes to.
+    /// Namespace, group and name of each service that the client subscribes to.
     services: Vec<(String, String, String)>,
     /// True if the list of services was truncated to fit the response.
     is_cut: bool,

@@ -17,7 +17,7 @@ const INSTANCES_MAX: usize = 1_000;
 /// An instance of a machine.
 #[derive(Clone, Debug)]
 pub struct MachineInstance {
-    /// The service.
+    /// The service that the instance belongs to.
     pub service: ServiceKey,
     /// Address and cluster of the instance.
     pub endpoint: Endpoint,
@@ -146,7 +146,7 @@ impl ServiceRegistry {
         let mut buffer = String::new();
         let mut matches = |endpoint: &Endpoint| machines.matches(endpoint, &mut buffer);
         self.scan_all(|registry: &Registry, service| {
-            // Nearly all services have no such instance, so this comes first.
+            // Nearly all services have no matching instance, so check that first.
             if found.len() > most
                 || !registry.endpoints(service).any(&mut matches)
                 || !visible.shows(&Resource::service(service))

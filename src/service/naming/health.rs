@@ -52,7 +52,7 @@ pub struct CheckReport {
 impl HealthReport {
     /// Adds what another node knows about the same instance.
     fn merge(&mut self, other: HealthReport) {
-        // An age is only meaningful for the health that this node shows.
+        // The time since the last health change is only adopted if the other node reports the same health as this one.
         if self.health_age_ms.is_none() && self.healthy == other.healthy {
             self.health_age_ms = other.health_age_ms;
         }
@@ -75,7 +75,7 @@ pub struct HealthReports {
 }
 
 impl HealthReports {
-    /// `probes` runs the health checks of this node.
+    /// Creates the report service. `probes` runs the health checks of this node.
     pub fn new(shared: &Shared, registry: Arc<ServiceRegistry>, probes: Arc<Probes>) -> HealthReports {
         HealthReports {
             registry,
@@ -107,7 +107,7 @@ impl HealthReports {
         let ask = self
             .others
             .query_selected::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
-        // A list without the reports of other nodes is better than a late one.
+        // Responding without the reports of other nodes is better than responding late.
         let others = tokio::time::timeout(PEER_TIMEOUT, ask).await.unwrap_or_default();
         for (_, answer) in others {
             for (report, other) in reports.iter_mut().zip(answer.unwrap_or_default()) {

@@ -81,7 +81,7 @@ pub struct ListedService {
     pub service: ServiceKey,
     /// The service's numbers of instances and clusters.
     pub tally: ServiceCounts,
-    /// Protection threshold: if the share of healthy instances is at or below this, all are shown as healthy.
+    /// Protection threshold: if the fraction of healthy instances is at or below this, all are shown as healthy.
     pub protect_threshold: f64,
 }
 

@@ -39,13 +39,14 @@ const LOSSES_MAX: usize = 500;
 /// A service that has lost its last instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostService {
-    /// The service.
+    /// The service that was lost.
     pub service: ServiceKey,
     /// Time of the loss, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// Number of clients that subscribed to it at that time, on all nodes; `None` until they are counted.
+    /// Number of clients that subscribed to the service at the time of the loss, on all nodes; `None` until they are
+    /// counted.
     pub subscribers: Option<usize>,
-    /// Address of its last instance.
+    /// Address of the service's last instance.
     pub last: Endpoint,
     /// The configs that the process of that instance read. Filled in when the subscribers are counted.
     pub configs: Vec<ConfigKey>,

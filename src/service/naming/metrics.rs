@@ -28,7 +28,7 @@ pub struct NamingMetrics {
     cpu: f64,
     /// Load average over the last minute.
     load: f64,
-    /// Share of the machine's memory in use, 0 to 1.
+    /// Fraction of the machine's memory in use, 0 to 1.
     mem: f64,
 }
 
@@ -42,7 +42,7 @@ impl ServiceRegistry {
 }
 
 impl Subscribers {
-    /// Collects all numbers. Visits all services.
+    /// Collects all naming metrics. Visits all services.
     pub fn naming_metrics(&self) -> NamingMetrics {
         let (services, instances, connections, kept, own) =
             self.registry.discovery.with_registry(|registry, _| {

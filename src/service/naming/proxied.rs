@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct ProxiedClients {
     networks: Vec<Subnet>,
-    /// Never locked under the lock of the registry.
+    /// Detects proxy failures. Never locked while the registry lock is held.
     proxies: Mutex<ProxyFailureDetector>,
     discovery: Arc<Discovery>,
     others: PeerQuerier,

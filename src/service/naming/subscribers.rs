@@ -46,9 +46,9 @@ impl Subscriber {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SubscriberList {
-    /// Total number.
+    /// Total number of subscribers.
     pub count: usize,
-    /// The first subscribers, sorted by address.
+    /// The first subscribers in address order, up to the requested number.
     pub first: Vec<Subscriber>,
     /// True if `first` was truncated because of `RESPONSE_BYTES_MAX`.
     pub is_cut: bool,
@@ -95,7 +95,7 @@ pub struct Subscribers {
 }
 
 impl Subscribers {
-    /// `registry` must report its changes to both kinds of pushes and to `lost`.
+    /// Creates the subscriber service. `registry` must report its changes to gRPC push, UDP push and `lost`.
     pub fn new(
         shared: &Shared,
         registry: Arc<ServiceRegistry>,

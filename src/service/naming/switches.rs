@@ -259,7 +259,7 @@ impl Switches {
 pub struct SwitchStore {
     current: ArcSwap<Switches>,
     values: Mutex<SetValues>,
-    /// Applies some of the switches.
+    /// The running registry, which applies some of the switches.
     discovery: Arc<Discovery>,
     state: Arc<Reader>,
 }
@@ -281,7 +281,7 @@ impl SetValues {
         for (name, value) in self.everywhere.iter().chain(&self.here) {
             let entry = name.split(':').next().unwrap_or_default();
             if let Err(error) = switches.set(entry, value) {
-                // Probably set by a newer version.
+                // The switch was probably set by a newer version.
                 tracing::warn!(name = &**name, %error, "ignored a naming switch that this version does not support");
             }
         }
@@ -351,7 +351,8 @@ impl SwitchStore {
         self.publish(&values);
     }
 
-    /// IMPORTANT: must be called under the lock, so that the newest values are published last.
+    /// Publishes the current switches. IMPORTANT: must be called under the lock, so that the newest values are
+    /// published last.
     fn publish(&self, values: &SetValues) {
         let switches = values.switches();
         self.discovery.set_expiry(switches.health_check_enabled);
@@ -423,13 +424,13 @@ fn name_of(entry: &str, value: &str) -> Box<str> {
 pub enum Sdk {
     /// `Nacos-Java-Client`, and `Nacos-DNS`, which uses the same switch.
     Java,
-    /// `Nacos-Go-Client`
+    /// The Go SDK (`Nacos-Go-Client`).
     Go,
-    /// `Nacos-Python-Client`
+    /// The Python SDK (`Nacos-Python-Client`).
     Python,
-    /// `Nacos-C-Client`, `vip-client4cpp`
+    /// The C and C++ SDKs (`Nacos-C-Client`, `vip-client4cpp`).
     C,
-    /// `Nacos-CSharp-Client`
+    /// The C# SDK (`Nacos-CSharp-Client`).
     CSharp,
 }
 

@@ -50,7 +50,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// The UDP subscription parameters of a list request.
 #[derive(Clone, Copy, Debug)]
 pub struct UdpSubscribeRequest<'a> {
-    /// The service.
+    /// The service to subscribe to.
     pub service: &'a ServiceKey,
     /// The cluster and health filter of the client.
     pub filter: &'a Filter,
@@ -103,8 +103,9 @@ impl Subscribers {
         let mut sender = Sender {
             subscribers: self,
             socket,
-            // Higher than all references of the previous run, so that late acknowledgements match nothing. Below 2^53,
-            // because the Node SDK reads the number as a floating-point value and sends it back.
+            // The initial reference number is higher than all those of the previous run, so that late acknowledgements
+            // match nothing. It is below 2^53, because the Node SDK reads the number as a floating-point value and
+            // sends it back.
             reference: u64::try_from(clock::wall_ms()).unwrap_or_default() * 1_000,
         };
         let mut sweeps_at = clock::now() + SWEEP_INTERVAL;
@@ -137,7 +138,7 @@ impl Subscribers {
 struct Sender {
     subscribers: Arc<Subscribers>,
     socket: UdpSocket,
-    /// Reference of the last datagram. Each content has its own.
+    /// Reference number of the last datagram, which acknowledgements echo. Each distinct content gets its own.
     reference: u64,
 }
 

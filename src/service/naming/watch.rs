@@ -3,8 +3,8 @@
 //! - For each service there is at most one unacknowledged push. The content of a push is determined when it is sent,
 //!   including on retries. A client therefore never receives an old list after a newer one, however slow it is, and
 //!   always receives the last change.
-//! - A client that does not accept or acknowledge pushes delays no other client. It costs one mark for each changed
-//!   service and receives the current lists later.
+//! - A client that does not accept or acknowledge pushes delays no other client. It costs one dirty flag for each
+//!   changed service and receives the current lists later.
 //! - A connection carries one large list at a time. The next one is built after the acknowledgement.
 //! - A state that the client already knows, from a response or from a push that covered several changes, is not pushed.
 //! - Until this node has loaded all instances, nothing is pushed, because clients would trust an empty list.
@@ -96,8 +96,8 @@ async fn serve(
         tokio::select! {
             due = client.watcher().marks.due() => enqueue_changes(client, due, &mut outbox),
             ended = under_way.ended() => {
-                // Marks are read before the probe response is processed: a deregistration that arrived before the
-                // response requires a new probe.
+                // Pending changes are read before the probe response is processed: a deregistration that arrived before
+                // the response requires a new probe.
                 if let Some(due) = client.watcher().marks.take() {
                     enqueue_changes(client, due, &mut outbox);
                 }
@@ -188,7 +188,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
 
 /// Adds changed services to the outbox.
 fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
-    // Marks for all subjects are never set here.
+    // The selection of all items is never used for naming clients.
     let ItemSelection::Some(subjects) = due.which else {
         return;
     };

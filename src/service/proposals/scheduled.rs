@@ -33,7 +33,7 @@ pub struct Schedules {
 }
 
 impl Schedules {
-    /// Called on the applier's thread. Never waits.
+    /// Wakes the scheduler after relevant state changes. Called on the applier's thread; never blocks.
     pub fn on_change(&self, events: &[Event]) {
         let concerns =
             |event: &Event| matches!(event, Event::ProposalsChanged { .. } | Event::Reloaded { .. });
@@ -101,7 +101,8 @@ impl Proposals {
         }
     }
 
-    /// Returns the error of the last proposal that must be retried. Later schedules for the same configs wait for it.
+    /// Publishes all proposals that are due. Returns the error of the last proposal that must be retried. Later
+    /// schedules for the same configs wait for it.
     async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
         let Some(now_ms) = wall_clock.trusted_ms() else {
             return Ok(());

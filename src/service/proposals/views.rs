@@ -17,7 +17,7 @@ use domain::state::{Feature, ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
 
-/// Lookback period of [`programs`], in milliseconds.
+/// Period within which changes by automated writers are counted, in milliseconds.
 const LOOKBACK_MS: i64 = 30 * 86_400_000;
 /// Maximum number of audit rows that one query reads.
 const ROWS_MAX: usize = 200_000;

@@ -46,7 +46,7 @@ pub struct Release {
 /// The kind of log entry that a release becomes.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Form {
-    /// Arbitrary steps.
+    /// Any number of steps, applied atomically.
     #[default]
     Together,
     /// A single publish or removal, as SDKs send it. Supported at every feature level.
@@ -180,7 +180,7 @@ impl Release {
         }
     }
 
-    /// The log entry.
+    /// Converts the release into a command for the Raft log.
     pub(super) fn into_command(mut self) -> Command {
         match self.form {
             Form::Resource(put) => Command::Resource(put),

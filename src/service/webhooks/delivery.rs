@@ -25,7 +25,7 @@ use engine::clock;
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Interval at which new rows are read.
+/// Interval at which new audit log rows are read.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Changes are batched until there was none for [`POLL_INTERVAL`], but no longer than this.
 const BATCH_DELAY_MAX: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ const RETRY_DELAYS: [Duration; 3] = [
 ];
 /// The server stops retrying after failing for this long.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
-/// The position is written to the log at most this often.
+/// Minimum interval between writes of the delivery position to the Raft log.
 const STORE_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which the position is written even if nothing was sent.
 const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
@@ -126,7 +126,7 @@ struct PendingBatch {
     /// Added to the numbers of rows in messages.
     offset: u64,
     troubles: HookAlerts,
-    /// The latest findings that `troubles` has processed.
+    /// The latest alert check result that has been processed for this hook.
     noted: Option<Arc<Findings>>,
     /// When the first of the changes was read.
     since: Instant,
@@ -236,7 +236,7 @@ impl Delivery {
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
             let (rows, count, restored_ms) = rows.map_err(unreadable)?;
             self.gathered.offset = restored_ms * NUMBERS_PER_MS;
-            // These rows were trimmed before they were read.
+            // These audit log rows were removed by retention before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
             if count == 0 {
@@ -334,7 +334,8 @@ impl Delivery {
         self.store_now(webhooks).await
     }
 
-    /// Stores nothing if the hook was resumed in the meantime; the next delivery starts from the resumed position.
+    /// Writes the delivery position to the Raft log. Writes nothing if the hook was resumed in the meantime; the next
+    /// delivery starts from the resumed position.
     async fn store_now(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
         let seen = webhooks.documents.current::<Progress>(&self.number);

@@ -19,7 +19,7 @@ const TEXT_MAX: usize = 256;
 /// Maximum length of URLs and secrets, in bytes.
 const SECRET_MAX: usize = 2_048;
 
-/// A hook.
+/// A stored webhook.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Hook {
@@ -178,7 +178,7 @@ impl Hook {
 pub(super) struct Progress {
     /// Number of the first audit row that was not sent.
     pub(super) next: u64,
-    /// Number of rows that were skipped by an operator or trimmed. The next message reports it.
+    /// Number of audit rows that were skipped by an operator or removed by retention. The next message reports it.
     pub(super) missed: u64,
     /// Time since which deliveries have been failing, as Unix time in milliseconds.
     pub(super) failing_since_ms: Option<i64>,
@@ -218,7 +218,7 @@ impl Progress {
 mod tests {
     use super::*;
 
-    /// The guard has tests of its own; nothing is contacted here.
+    /// Only the validation is tested: the address guard has its own tests, and nothing is contacted here.
     #[test]
     fn blocked_address_is_rejected_when_hook_is_saved() {
         let is_refused = |url: &str, guard: &AddressGuard| {

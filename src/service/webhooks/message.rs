@@ -22,7 +22,7 @@ pub(super) const TEXT_BYTES_MAX: usize = 2_000;
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Message {
-    /// `changes` or `test`.
+    /// Message type: `changes` or `test`.
     r#type: &'static str,
     /// ID of the cluster.
     cluster_id: String,
@@ -64,7 +64,7 @@ struct ReportedChange {
     link: Option<String>,
 }
 
-/// A message without changes.
+/// Builds a test message, which contains no changes.
 pub(super) fn test(node: &ThisNode, now_ms: i64) -> Message {
     Message {
         r#type: "test",

@@ -26,7 +26,7 @@ const LOCKOUT_ALERT_MS: i64 = 300_000;
 
 /// The background task that collects alerts, with the services that it queries.
 pub struct Monitor {
-    /// Receives the result.
+    /// The webhooks that receive the detected alerts.
     pub webhooks: Arc<Webhooks>,
     /// Reports the addresses that are locked out.
     pub access: Arc<Access>,
@@ -67,7 +67,8 @@ impl Monitor {
             {
                 found.extend(others);
             }
-            // A leader of an older version could not read a stored position with this kind.
+            // A leader that runs an older version could not read a stored delivery position that contains this alert
+            // kind.
             found.retain(|trouble| {
                 trouble.kind != Kind::Proxy || webhooks.state.has(Feature::WebhookLanguages)
             });

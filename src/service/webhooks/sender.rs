@@ -65,7 +65,7 @@ pub(super) struct Sender {
     target: String,
     /// Prefix of the message IDs.
     id: String,
-    /// Random; changes with each message that is accepted. See [`Message::dedup_key`].
+    /// Random value that changes with each accepted message. See [`Message::dedup_key`].
     round: u64,
     client: Result<HttpClient, String>,
 }

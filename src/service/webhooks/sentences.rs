@@ -23,7 +23,7 @@ pub enum Language {
 /// A message template in English and in Chinese. `{0}`, `{1}` and `{2}` are placeholders.
 pub(super) type SentenceTemplate = [&'static str; 2];
 
-/// Notes that the audit log appends to a name, with their Chinese translations.
+/// Annotations that the audit log appends to a target name, with their Chinese translations.
 const NOTES: [SentenceTemplate; 11] = [
     ["variant ", "灰度版本 "],
     ["cluster ", "集群 "],

@@ -39,7 +39,7 @@ const END_BYTES: u64 = 4 << 10;
 /// Size of the chunks in which a table is verified.
 const VERIFY_CHUNK_BYTES: usize = 1 << 20;
 
-/// Description of the corruption in a file, as a sentence that names the file.
+/// A message that describes the corruption in a file and names the file.
 pub(crate) type CorruptionMessage = String;
 
 /// The current list of a keyspace's tables.

@@ -10,9 +10,9 @@ use crate::membership::Memberships;
 /// Number of log bytes between two recorded size samples.
 const SIZE_STEP_BYTES: u64 = 512 << 10;
 
-/// Result of reading the chain.
+/// Result of reading the log and verifying its checksum chain.
 pub(crate) struct Chain {
-    /// Last entry that is linked to the base.
+    /// Last entry whose checksum chain leads back to the compaction point.
     pub(crate) last: LogBase,
     /// First index of each run of entries of one term.
     pub(crate) terms: Vec<(Index, Term)>,

@@ -26,7 +26,7 @@ const COPY_BATCH_BYTES: usize = 4 << 20;
 pub(super) struct Log {
     pub(super) wal: Wal,
     pub(super) hard: HardStateRecord,
-    /// The base of the log after the planned changes.
+    /// The compaction point of the log after the planned changes.
     pub(super) base: BaseRecord,
     pub(super) chain: Chain,
     /// Whether all entries are discarded and the log is reset to start after `base`.
@@ -67,14 +67,15 @@ impl Log {
 }
 
 impl Opening {
-    /// Opens the log and walks its chain. A log that cannot be opened is quarantined. The base of the new one is then
-    /// determined from the state tables.
+    /// Opens the log and verifies its checksum chain. A log that cannot be opened is quarantined. The start of the new
+    /// one is then determined from the state tables.
     pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<Log, OpenError> {
         let survey = self.restore_manifests(survey, Database::Wal)?;
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
         }
-        // The walk reads these tables anyway, and fjall would fail on a corrupt one at its next compaction.
+        // Verifying the checksum chain reads these tables anyway, and fjall would fail on a corrupt one at its next
+        // compaction.
         let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
         self.scan_log()?;
         survey.prepare(&self.folder.paths, &mut self.findings)?;
@@ -103,7 +104,8 @@ impl Opening {
         })
     }
 
-    /// Walks the chain. A read error is only treated as the end of the chain if known corruption explains it.
+    /// Reads the log and verifies its checksum chain. A read error is only treated as the end of the log if known
+    /// corruption explains it.
     fn walk(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
         let mut chain = wal.walk(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
@@ -135,7 +137,8 @@ impl Opening {
             self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
-            // A crash can corrupt the log or the mark, but not both. So one of them was corrupted in another way.
+            // A crash can corrupt the log or the file `mark`, but not both. So one of them was corrupted in another
+            // way.
             self.mark_suspect(
                 "a record in the log checkpoint file (`mark`) and the end of the log are both unreadable"
                     .to_owned(),
@@ -219,7 +222,7 @@ impl Opening {
         Ok(())
     }
 
-    /// Takes the memberships from the log, and checks that its chain reaches its last key.
+    /// Takes the memberships from the log, and checks that its checksum chain reaches its last key.
     pub(super) fn check_chain(&mut self, log: &Log) -> Result<(), OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         memberships.extend(log.chain.memberships.iter().cloned());
@@ -237,7 +240,7 @@ impl Opening {
         self.mark_suspect(text)
     }
 
-    /// Checks that the log contains everything that was synced according to the mark.
+    /// Checks that the log contains all entries up to the recorded fsync position.
     pub(super) fn check_mark(&mut self, log: &mut Log) -> Result<(), OpenError> {
         let synced = self.mark.synced;
         if log.restart || synced.id.index < log.base.base.id.index {
@@ -250,7 +253,7 @@ impl Opening {
             .snapshot_at(synced)?
             .filter(|_| self.mark.snapshot == synced.id)
         {
-            // The node crashed after the mark was updated for a snapshot, but before the log was reset.
+            // The node crashed after recording the reset to a snapshot, but before the log was reset.
             let configuration = snapshot.meta().configuration.clone();
             self.memberships = vec![(synced.id.index, configuration.clone())];
             log.restart_at(synced, Some((synced.id.index, configuration)));
@@ -311,8 +314,8 @@ impl Opening {
     }
 }
 
-/// Moves the copy of a log into place once the original has been moved away. While the original exists, the copy is
-/// unfinished.
+/// Moves a rewritten log into place once the original has been moved away. While the original exists, the rewritten log
+/// is incomplete.
 pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     let copy = paths.new_wal();
     if !dir::exists(&copy)? {

@@ -19,25 +19,25 @@ use crate::snapshot::SnapshotFile;
 pub struct Inspection {
     /// Contents of the FORMAT file, if it is readable.
     pub format: Option<Format>,
-    /// Contents of the mark file.
+    /// Contents of the file `mark`: the node's identity, vote and last fsynced log position.
     pub slots: Slots,
     /// Journals of the log.
     pub log: JournalRepairs,
     /// Journals of the state tables.
     pub state: JournalRepairs,
-    /// One sentence for each corrupt or missing table, manifest and snapshot.
+    /// One message for each corrupt or missing table, manifest and snapshot.
     pub damage: Vec<String>,
     /// Whether a state table is missing, or so corrupt that none of its rows can be read.
     pub is_state_unreadable: bool,
     /// Number of tables and snapshots that were read.
     pub verified: usize,
-    /// The names in `aside/`, oldest first.
+    /// The file names in the quarantine directory `aside/`, oldest first.
     pub aside: Vec<String>,
     /// The quarantined logs and where each of them ends.
     pub quarantined_logs: Vec<super::QuarantinedLog>,
     /// Highest index in the readable journals of the log. Table files are not considered.
     pub journal_last: Option<Index>,
-    /// The members according to the copy next to the log.
+    /// The cluster members according to the file `members`.
     pub members: Vec<Member>,
     /// Whether this node is the only voter.
     pub lone: bool,

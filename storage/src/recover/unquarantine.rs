@@ -31,13 +31,13 @@ pub struct UnquarantineReport {
     pub is_stranger: bool,
 }
 
-/// Restores the newest log and the newest state among the `wanted` names in `aside/`, or among all names if `wanted` is
-/// empty. The current log and state are quarantined in exchange. A cluster member is suspect afterwards, because it may
-/// have acknowledged later entries.
+/// Restores the newest log and the newest state among the `wanted` names in the quarantine directory `aside/`, or among
+/// all names if `wanted` is empty. The current log and state are quarantined in exchange. A cluster member is suspect
+/// (possible data loss) afterwards, because it may have acknowledged later entries.
 ///
 /// # Errors
-/// The directory is in use or has no readable mark, or the log or state in `aside/` is missing or corrupt. Nothing is
-/// changed in that case.
+/// The directory is in use, the file `mark` with the node's identity is unreadable, or the quarantined log or state is
+/// missing or corrupt. Nothing is changed in that case.
 pub fn unquarantine(
     dir: impl AsRef<Path>,
     wanted: &[String],
@@ -149,7 +149,7 @@ fn select_quarantined(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, 
     Ok(chosen)
 }
 
-/// The names in `aside/`, oldest first.
+/// The file names in the quarantine directory `aside/`, oldest first.
 pub(super) fn quarantined_names(paths: &Paths) -> Result<Vec<String>, StorageError> {
     let listed = dir::list(&paths.quarantine_dir())?;
     let names = listed.iter().filter_map(|path| path.file_name());

@@ -23,7 +23,7 @@ pub(super) struct CoalescedWrites {
     pub(super) hard: HardState,
     /// Memberships after the change; `None` if they stay the same.
     pub(super) memberships: Option<Memberships>,
-    /// Whether a suspicion is raised (`true`) or cleared (`false`); `None` if neither.
+    /// Whether the suspect state (possible data loss) is set (`true`) or cleared (`false`); `None` if unchanged.
     pub(super) is_suspect: Option<bool>,
     /// Whether the change includes more than the term and vote.
     pub(super) changes_log: bool,

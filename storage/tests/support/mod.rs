@@ -221,7 +221,7 @@ impl Node {
         Index(from)
     }
 
-    /// The entry at `index` as a base.
+    /// The ID and checksum of the entry at `index`.
     pub(crate) fn point(&self, index: u64) -> LogBase {
         if Index(index) == self.recovered.base.id.index {
             return self.recovered.base;

@@ -55,7 +55,7 @@ fn fill(folder: &Path, node: &Node) {
     }
 }
 
-/// Returns the state created by [`fill`] that a copy must preserve.
+/// Returns the state created by [`fill`] that must be preserved when prompts and skills are copied.
 fn preserved_state(node: &Node) -> Value {
     let prompt = ask(
         node,

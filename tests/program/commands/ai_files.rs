@@ -74,7 +74,7 @@ fn skill_directory_entries_are_pushed_or_reported() {
         &run(folder, &["skill", "get", "a", "out"]),
         &["not part of this version: old"],
     );
-    // The copy keeps the version number, although its files specify a different one.
+    // The promoted skill keeps the version number, although its files specify a different one.
     run(folder, &["config", "promote", "public", "prod", "--yes"]);
     run(
         folder,

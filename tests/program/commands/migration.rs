@@ -103,7 +103,8 @@ fn r_nacos_transfer_file_is_imported_completely() {
     assert_eq!(node.ask("POST", changed).body, "true");
     let kept = ["config public/DEFAULT_GROUP/application.properties"];
     assert_eq!(items_with_outcome(&report(folder, &import), "kept"), kept);
-    // Only the local side has changed since the import, so this is a conflict only without the sync base.
+    // Only the local side has changed since the import, so this is a conflict only if the sync base (the state at the
+    // last import) is ignored.
     let import = [&import[..], &["--ignore-base"]].concat();
     let aborted = report(folder, &[&import[..], &["--policy", "abort"]].concat());
     assert_eq!(

@@ -302,7 +302,7 @@ const WITH_IPV6: &[(&str, &str)] = &[
 
 #[test]
 fn ipv6_addresses_are_compared_by_value() {
-    // The address of a webhook is a URL. `gathering` tests a cluster on IPv6.
+    // The address of a webhook is a URL. The `bootstrap` tests cover a cluster on IPv6.
     let others = ["webhook add", "cluster add"];
     assert_covered(
         &["ADDRESS", "IP:PORT"],

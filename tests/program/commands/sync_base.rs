@@ -1,5 +1,5 @@
-//! Import, `follow` and export share one sync base. A second server stands in for Nacos; `tests/suites/migration` runs
-//! the same steps against its mock and against real Nacos.
+//! Import, `follow` and export share one sync base: the last state that both registries had in common. A second server
+//! stands in for Nacos; `tests/suites/migration` runs the same steps against its mock and against real Nacos.
 
 use super::with_users::{PASSWORD, TestServer};
 use support::wait::until_blocking;
@@ -102,7 +102,7 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
         ["conflict, changed on both sides: public/DEFAULT_GROUP/e"]
     );
 
-    // The sync base outlives the sync task.
+    // The sync base (the last common state) outlives the sync task.
     until_blocking("following ends", || here.run("follow finish").code == 0);
     until_blocking("the task is gone", || here.run("follow status").code == 1);
     put(there, "a", "newer");
@@ -145,7 +145,7 @@ fn base_does_not_apply_to_another_registry() {
     );
     sides.here.ok(&format!("export nacos {remote} --without-users"));
     assert_eq!(state(&empty), "old old old old old old [1, 1]");
-    // The sync base still applies to the same registry under another name.
+    // The sync base (the last common state) still applies to the same registry under another name.
     sides.there.ok("config rm a");
     let planned = sides.here.ok(&format!(
         "follow nacos {} --dry-run",

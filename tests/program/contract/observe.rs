@@ -152,7 +152,8 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
     observed
 }
 
-/// The fields of a JSON document, the columns of a table, the content of a config, or just that there is text.
+/// Summarizes output as the fields of a JSON document, the columns of a table, the content of a config, or just the
+/// presence of text.
 fn shape(printed: &str) -> String {
     let first = printed.lines().next().unwrap_or_default();
     if let Some(Ok(document)) = serde_json::Deserializer::from_str(printed)

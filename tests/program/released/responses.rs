@@ -69,7 +69,7 @@ fn is_json_subset(old: &Value, new: &Value) -> bool {
     }
 }
 
-/// Warnings are sentences for people, which may change. Only their number is compared.
+/// Warnings are human-readable messages, which may change. Only their number is compared.
 fn field_within(name: &str, old: &Value, new: &Value) -> bool {
     match (name, old, new) {
         ("warnings", Value::Array(old), Value::Array(new)) => old.len() == new.len(),

@@ -152,7 +152,7 @@ fn source_marker(source: &str, section: &Section) -> String {
     format!("<!-- source: {source}#{} {checksum} -->", section.anchor)
 }
 
-/// Returns one line for each fact that occurs a different number of times in the two texts.
+/// Returns one line for each token (code, setting or number) that occurs a different number of times in the two texts.
 fn differences(english: &str, chinese: &str) -> String {
     let mut counts: BTreeMap<String, [usize; 2]> = BTreeMap::new();
     for (side, text) in [english, chinese].into_iter().enumerate() {
@@ -166,7 +166,7 @@ fn differences(english: &str, chinese: &str) -> String {
         .collect()
 }
 
-/// Extracts the facts that a translation must preserve: code block lines without comments, inline code, settings, and
+/// Extracts the tokens that a translation must preserve: code block lines without comments, inline code, settings, and
 /// numbers written in digits.
 fn facts(text: &str) -> Vec<String> {
     static COMMENT: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^\s*|\s\s)(#|//) .*"));

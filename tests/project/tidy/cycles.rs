@@ -36,7 +36,7 @@ fn service_submodules_depend_only_on_lower_layers() {
         .filter_map(|(name, uses)| Some((name.strip_prefix("service::")?, uses)))
         .collect();
     let position = |topic: &str| rows.iter().position(|(name, _)| *name == topic);
-    // The files of `base` and `namespace` have rows of their own.
+    // The files of `base` and `namespace` have their own rows in the table of allowed dependencies.
     let topic_of = |module: &str| {
         let path: Vec<_> = module.split("::").skip(2).take(2).collect();
         let file = Some(path.join("::")).filter(|file| position(file).is_some());

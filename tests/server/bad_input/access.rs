@@ -2,7 +2,7 @@
 
 use super::cases::{Case, Row, case};
 
-/// Missing parameters, with the error message of each API version.
+/// Builds a case for a missing parameter, with the error message of the route's API version.
 fn missing(path: &str, input: &str, name: &str, kind: &str) -> Case {
     if path.starts_with("/v1/") {
         let text = format!(

@@ -3,7 +3,7 @@
 use super::cases::{Case, Row, case};
 use super::v3::pages;
 
-/// A missing parameter.
+/// Builds a case for a missing parameter.
 fn missing(input: &str, name: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type String is not present");
     case(input, 400, text)

@@ -37,7 +37,7 @@ pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String
     }
 }
 
-/// A missing parameter, with the error message of API v1.
+/// Builds a case for a missing parameter, with the error message of API v1.
 fn missing(input: impl Into<String>, name: &str, kind: &str) -> Case {
     let text = format!(
         "Required request parameter &#39;{name}&#39; for method parameter type {kind} is not present"
@@ -324,7 +324,7 @@ fn previous() -> Vec<Case> {
     cases
 }
 
-/// Routes for the listeners of an address.
+/// Invalid requests to the routes that list the config listeners of an address.
 fn address() -> Vec<Case> {
     vec![
         missing("", "ip", "String"),
@@ -451,7 +451,7 @@ fn v2_namespace(verb: &str) -> Vec<Case> {
     cases
 }
 
-/// All routes.
+/// The invalid requests of all routes.
 pub(crate) fn rows() -> Vec<Row> {
     let row = |verb, path, cases: Vec<Case>| Row {
         verb,

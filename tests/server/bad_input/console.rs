@@ -3,7 +3,7 @@
 use super::cases::{Case, Row, case, long};
 use super::v3::{field, names, pages, services, unreadable};
 
-/// Missing parameters.
+/// Builds a case for a missing parameter.
 fn missing(name: &str) -> Case {
     case(
         "",

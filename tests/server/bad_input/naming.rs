@@ -345,7 +345,7 @@ fn row_without_parameters(path: &'static str) -> Row {
     }
 }
 
-/// All rows.
+/// The invalid requests of all service registry routes.
 pub(crate) fn rows() -> Vec<Row> {
     let instance = "/v1/ns/instance";
     let place = "ip=10.0.0.1&port=80";
@@ -583,7 +583,7 @@ fn clients() -> Vec<Row> {
     ]
 }
 
-/// The same errors in the format of API v2.
+/// The invalid requests of the service registry routes, with errors in the format of API v2.
 fn v2_rows() -> Vec<Row> {
     let instance = "/v2/ns/instance";
     let service = "/v2/ns/service";

@@ -12,13 +12,13 @@ fn row(verb: &'static str, path: &'static str, cases: Vec<Case>) -> Row {
     }
 }
 
-/// A missing field of a form.
+/// Builds a case for a missing form field.
 pub(crate) fn field(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("\"data\":\"Required parameter '{name}' type {kind} is not present\"");
     case(input, 400, text)
 }
 
-/// A missing parameter of a controller method.
+/// Builds a case for a missing parameter of a controller method.
 fn parameter(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type {kind} is not present");
     case(input, 400, text)
@@ -114,7 +114,7 @@ fn ids() -> Vec<Case> {
     ]
 }
 
-/// Atomic changes of several configs.
+/// Invalid requests for atomic changes of several configs.
 fn batch_changes() -> Vec<Case> {
     let unreadable = "changes must be a JSON array of changes";
     vec![

@@ -1,4 +1,4 @@
-//! Accepted differences.
+//! Accepted differences between the responses of this server and those of Nacos.
 
 /// Cases that differ even in the lenient comparison, with a description of this server's behaviour.
 pub(crate) const KNOWN: &[(&str, &str)] = &[

@@ -58,7 +58,7 @@ pub(crate) struct Pass {
     /// Address of the server.
     pub address: SocketAddr,
     context: &'static str,
-    /// Part of every name in this pass.
+    /// A unique string that is part of every name in this replay pass.
     pub run: String,
     saved: HashMap<String, String>,
 }

@@ -10,7 +10,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Result of one check of a state: `true`, `Some` and `Ok` end the wait.
 pub trait Check {
-    /// What the wait returns.
+    /// The value that the wait returns.
     type Found;
 
     /// Returns the value that ends the wait, or a description of what was observed instead.

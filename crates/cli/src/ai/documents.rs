@@ -26,7 +26,8 @@ struct Document {
     parts: Object,
 }
 
-/// The server reads the addresses of an agent card from `supportedInterfaces`, so it would drop any other `url`.
+/// Checks the `url` of an agent card. The server reads the addresses from `supportedInterfaces`, so it would drop a
+/// `url` that is not listed there.
 fn check_url(card: &Object) -> Result<(), InvalidDocument> {
     let interfaces = domain::ai::list(card, "supportedInterfaces");
     match text(card, "url") {
@@ -98,8 +99,8 @@ impl Document {
         })
     }
 
-    /// Decides whether this version replaces `before` as the latest. The value in the file applies, unless the user
-    /// overrides it.
+    /// Decides whether this version replaces `before` as the latest. The `is_latest` field of the file applies, unless
+    /// the user forces the replacement (`insists`).
     fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
         let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
         let by_rule = numbers.is_none_or(|(new, before)| new >= before);

@@ -149,7 +149,7 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
             return Err(invalid_document("url", why));
         }
     }
-    // This describes the registry that the file came from.
+    // This field describes the state of the registry that the file was exported from.
     if let Some(detail) = server.get_mut("versionDetail").and_then(Value::as_object_mut) {
         detail.remove("is_latest");
     }

@@ -25,7 +25,8 @@ pub(crate) struct Promotion {
     equal: usize,
     /// Entries that are not copied, with the reasons.
     left: Vec<String>,
-    /// Keys whose values the console would keep in the target.
+    /// Environment-specific config keys. The console preserves their values in the target namespace, but this command
+    /// overwrites them.
     replaced_keys: Vec<String>,
 }
 
@@ -35,7 +36,8 @@ struct PromotedVersion {
     copy: VersionCopy,
     /// Whether the target has a published version.
     is_known: bool,
-    /// Whether its version number is higher than all in the target. Otherwise it gets the next number in the target.
+    /// Whether the version number is higher than all versions in the target namespace. If not, the version gets the
+    /// next number there.
     keeps_number: bool,
 }
 
@@ -83,7 +85,7 @@ impl Promotion {
             .client
             .modern(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
             .await;
-        // Used only for a hint, which unauthenticated clients do not get.
+        // These keys are used only for a hint, which unauthenticated clients do not get.
         let all = all.ok().flatten().unwrap_or_default();
         let target = NamespaceId::new(to);
         let settings = all
@@ -230,8 +232,8 @@ impl Promotion {
     }
 }
 
-/// Adapts the content of a config in namespace `from` for its copy `to`. An MCP server then refers to the services of
-/// the target namespace, and stays disabled if an operator disabled it there.
+/// Adapts the content of a config in namespace `from` for the target config `to`. An MCP server then refers to the
+/// services of the target namespace, and stays disabled if an operator disabled it there.
 pub(crate) async fn content_for(
     context: &mut Context,
     from: &str,

@@ -1,4 +1,4 @@
-//! Submits AI registry changes through a publish route: immediate, dry run, proposal, scheduled or emergency.
+//! Submits AI registry changes in one of the release modes: immediate, dry run, proposal, scheduled or emergency.
 
 use http::Method;
 use serde_json::Value;
@@ -50,8 +50,8 @@ impl Change<'_> {
     }
 }
 
-/// Whether the server supports publish routes for the AI registry. Other servers would ignore the route and apply the
-/// change immediately.
+/// Whether the server supports release modes (dry run, proposal and others) for the AI registry. Other servers would
+/// ignore the mode and apply the change immediately.
 pub(super) async fn supports_publish_routes(context: &mut Context) -> Result<bool, Failure> {
     let known = context
         .client
@@ -91,7 +91,7 @@ pub(super) struct Published {
     /// Message that describes the result.
     pub(super) said: String,
     pub(super) version: String,
-    /// False if the newest version has this content.
+    /// False if the newest version already had the same content.
     pub(super) is_new: bool,
     pub(super) released: ReleaseResult,
 }
@@ -162,7 +162,7 @@ impl NewVersion<'_> {
         let client = &mut context.client;
         let submitted = client.own(Method::POST, &format!("{base}/submit"), named).await?;
         let version = submitted.as_str().unwrap_or_default();
-        // Servers with a review step publish it later. For a skill, the command waits for that.
+        // Servers with a review step publish the draft later. For a skill, the command waits until it is published.
         if self.file.is_none() {
             let params = [named, &[("version", version)]].concat();
             client

@@ -141,7 +141,7 @@ fn for_unreachable_leader(follower: &StatusReport, reports: &Reports) -> String 
     )
 }
 
-/// Whether the node's vote counts.
+/// Whether the node's vote counts towards a majority.
 fn vote_counts(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
@@ -163,8 +163,8 @@ fn for_suspect_members(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     )
 }
 
-/// Advice for nodes that are running but reject `base`. If they are a majority, they probably form a cluster without
-/// it.
+/// Advice for nodes that are running but reject connections from the node `base`. If they are a majority, they probably
+/// form a cluster without that node.
 fn for_rejecting_nodes(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<String> {
     let own = base.identity.node_id;
     let configuration = &base.status.configuration;

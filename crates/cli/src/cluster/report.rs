@@ -30,7 +30,7 @@ pub struct View {
     pub leader: Option<u64>,
     /// Term of the node whose membership is shown: the leader, otherwise the node that responded.
     pub term: u64,
-    /// Commit index of that node.
+    /// Commit index of the node whose membership is shown.
     pub committed: u64,
     /// Whether a membership change is in progress (joint consensus).
     pub changing: bool,
@@ -48,7 +48,7 @@ pub struct View {
 pub struct MemberView {
     /// Node ID.
     pub id: u64,
-    /// Address at which other nodes reach it.
+    /// Address at which other nodes reach the member.
     pub address: String,
     /// Incarnation of the member, 16 hexadecimal digits.
     pub incarnation: String,
@@ -56,35 +56,36 @@ pub struct MemberView {
     pub reachable: bool,
     /// `leader`, `follower` or `candidate`; `learner` before it becomes a voter; `leaving` while it is being removed.
     pub role: &'static str,
-    /// Whether it is a voter.
+    /// Whether the member is a voter.
     pub voter: bool,
     /// Term of the member.
     pub term: Option<u64>,
-    /// Index of the last entry in its log.
+    /// Index of the last entry in the member's log.
     pub last: Option<u64>,
     /// Commit index of the member.
     pub committed: Option<u64>,
     /// Index of the last applied entry.
     pub applied: Option<u64>,
-    /// Number of entries by which its state lags behind the leader's commit index.
+    /// Number of entries by which the member's state lags behind the leader's commit index.
     pub lag: Option<u64>,
-    /// Set if it may have lost acknowledged data and therefore does not count towards a majority. Contains the boot
-    /// number at which this was detected.
+    /// Set if the member may have lost acknowledged data and therefore does not count towards a majority. Contains the
+    /// boot number (the count of process starts) at which this was detected.
     pub suspect_since_boot: Option<u64>,
     /// Log index since which the member's data has diverged from the majority.
     pub differs_since: Option<u64>,
     /// Free disk space: `ample`, `low` or `critical`. Reported by the member itself, or by the leader if the member
     /// does not respond.
     pub space: Option<&'static str>,
-    /// Whether the leader is sending it a snapshot.
+    /// Whether the leader is sending a snapshot to the member.
     pub in_snapshot: bool,
-    /// Highest feature level supported by its binary.
+    /// Highest feature level supported by the member's binary.
     pub feature_level: Option<u32>,
-    /// Short description of its state.
+    /// Short description of the member's state.
     pub state: String,
-    /// Whether its data is up to date; `None` if it does not report that.
+    /// Whether the member's data is up to date; `None` if the member does not report this.
     pub replica_state: Option<ReplicaState>,
-    /// The logs that a suspect member has moved to `aside/`: their paths, and the indexes of their last entries.
+    /// Quarantined logs, which a member moved to `aside/` after a suspected data loss: their paths, and the indexes of
+    /// their last entries.
     pub quarantined_logs: BTreeMap<String, u64>,
     /// The member's usage of each limit; empty if it does not report that.
     pub shares: Vec<LimitUsage>,

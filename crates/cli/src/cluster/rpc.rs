@@ -30,7 +30,7 @@ pub(super) const OPERATION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay between retries.
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// The cluster token and the seed addresses for an operator's command.
+/// Client for cluster administration RPCs. Contains the cluster token and the seed addresses.
 #[derive(Clone, Debug)]
 pub(super) struct Operator {
     credentials: Credentials,
@@ -134,7 +134,7 @@ impl Operator {
                     CallRejectionReason::NotLeader(Some(leader)) => search.redirect_to(leader),
                     CallRejectionReason::NotLeader(None) => search.record_error(refused.sentence),
                     CallRejectionReason::Unavailable => {
-                        // This includes changes whose result is unknown to the leader.
+                        // This case includes changes whose result is unknown to the leader.
                         maybe_done = true;
                         search.record_error(refused.sentence);
                     }
@@ -214,7 +214,7 @@ struct LeaderSearch {
     /// cause a busy loop.
     hops: usize,
     last_obstacle: String,
-    /// Whether the members have been read from a status, and not only from the settings.
+    /// Whether the member list was read from a status response, and not only from the settings.
     has_met: bool,
 }
 

@@ -14,7 +14,7 @@ pub(super) struct StatusError {
     pub(super) sentence: String,
 }
 
-/// Kind of an [`StatusError`].
+/// Kind of a [`StatusError`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum StatusErrorKind {
     /// No response from the node's address.

@@ -189,7 +189,8 @@ fn leader_reachable_only_by_followers_is_not_reported_lost() {
     );
 }
 
-/// All machines were rolled back to snapshots, so most nodes are suspect. Per-node advice does not help.
+/// All machines were rolled back to snapshots, so most nodes may have lost acknowledged data. Per-node advice does not
+/// help.
 #[test]
 fn suspect_majority_is_reported_as_one_problem() {
     let mut reports = [1, 2, 3].map(|id| report(id, RoleKind::Follower));

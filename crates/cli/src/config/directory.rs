@@ -157,7 +157,7 @@ struct PullProgress {
     report: String,
     written: usize,
     equal: usize,
-    /// Whether something could not be written.
+    /// Whether at least one config could not be written.
     is_partial: bool,
 }
 

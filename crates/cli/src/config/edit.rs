@@ -51,7 +51,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
 
 enum Published {
     Done(String, ReleaseResult),
-    /// Both sides changed the same lines. The content has both versions between conflict markers.
+    /// The user and a concurrent writer changed the same lines. The content has both versions between conflict markers.
     Overlaps(String),
 }
 
@@ -170,7 +170,7 @@ impl TextFile {
         fs::write(&self.path, text).map_err(Failure::file(&self.path))
     }
 
-    /// Keeps the file after a failure, and tells the user where it is, so that no work is lost.
+    /// Keeps the file after a failure and adds its path to the error, so that no edits are lost.
     fn keep_after_failure(&self, why: &str) -> Failure {
         Failure::NotDone(format!(
             "{why}. Your changes are saved in {}",

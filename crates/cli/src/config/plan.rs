@@ -86,7 +86,7 @@ struct ChangedConfig {
     note: String,
 }
 
-/// The necessary changes.
+/// The writes that bring the server's configs to the desired state.
 #[derive(Default)]
 struct PublishPlan {
     new: Vec<DesiredConfig>,
@@ -193,7 +193,7 @@ impl PublishPlan {
         self.new.len() + self.changed.len() + self.gone.len()
     }
 
-    /// One line for each write.
+    /// Returns one line of text for each planned write.
     fn describe(&self) -> String {
         let new = self.new.iter().map(|it| match it.encryption_warning() {
             None => format!("+ {}\n", it.name()),
@@ -312,7 +312,7 @@ pub(crate) async fn publish(
     publish_with_notes(context, namespace, wanted, how, "").await
 }
 
-/// Like [`publish`]. `notes` are messages about the source to show to the user.
+/// Like [`publish`], but also shows `notes`, which are messages about the source of the configs.
 pub(crate) async fn publish_with_notes(
     mut context: Context,
     namespace: &str,

@@ -97,7 +97,8 @@ pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> Com
     Ok(Output::done(context.json, format!("approved proposal {id}")))
 }
 
-/// Publishes the given revision of a proposal. If none is given, publishes only a revision that a user has seen.
+/// Publishes the given revision of a proposal. If none is given, publishes the current revision only if a user has seen
+/// it.
 pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
     let revision = match revision {
         Some(revision) => {
@@ -124,7 +125,8 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
     Ok(Output::done(context.json, format!("published proposal {id}")))
 }
 
-/// Returns the current revision, unless another user may have replaced the content that the caller knows.
+/// Returns the current revision for non-interactive use. Fails if another user may have replaced the content since the
+/// caller saw it.
 fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
     let (id, revision) = (&proposal["id"], &proposal["revision"]);
     let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;

@@ -20,7 +20,7 @@ pub(super) async fn list(
         crate::namespace::must_exist(&mut context, namespace).await?;
     }
     let mut found: Vec<Value> = Vec::new();
-    // The server has one list for each state.
+    // The server returns a separate list for each comparison state.
     let states: &[&str] = if all {
         &[""]
     } else {

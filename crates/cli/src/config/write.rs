@@ -16,14 +16,14 @@ use domain::archive::kind_of;
 /// Maximum number of publish attempts when the same config is modified concurrently.
 const ATTEMPTS: usize = 20;
 
-/// The message and the publish route of a change.
+/// The message and the release mode (such as dry run or proposal) of a change.
 #[derive(Clone, Copy)]
 pub(super) struct ChangeOptions<'a> {
     pub(super) message: &'a str,
     route: &'a ReleaseOptions,
 }
 
-/// What a command does to a config.
+/// The operation that a command performs on a config.
 #[derive(Clone, Copy)]
 pub(super) enum Verb {
     Publish,
@@ -35,7 +35,7 @@ impl<'a> ChangeOptions<'a> {
         ChangeOptions { message, route }
     }
 
-    /// Publishes a config. Without a publish route, uses the plain API that every server supports.
+    /// Publishes a config. If no release mode is requested, uses the plain API that every server supports.
     pub(super) async fn publish(
         self,
         context: &mut Context,
@@ -52,7 +52,8 @@ impl<'a> ChangeOptions<'a> {
             .ok_or_else(unsupported_route_error)
     }
 
-    /// Returns `None` if the server does not support releases. A dry run then reports that.
+    /// Sends the change as a release. Returns `None` if the server does not support releases; a dry run then reports
+    /// this.
     async fn release(
         self,
         context: &mut Context,
@@ -106,7 +107,7 @@ struct NewContent<'a> {
     content: &'a str,
     /// Unset attributes keep their current values.
     attributes: Attributes,
-    /// Whether unset attributes are removed instead.
+    /// Whether unset attributes are removed instead of keeping their current values.
     is_exact: bool,
     if_md5: Option<&'a str>,
     /// Describes the conversion applied to the file's bytes; empty if there was none.

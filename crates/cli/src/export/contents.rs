@@ -55,7 +55,7 @@ fn changes_of(
 ) -> Result<Vec<PastChange>> {
     let key = &config.entry.key;
     let mut changes = Vec::new();
-    // Changes that take their content from the next change.
+    // Changes whose content is not known yet, because it is stored in the row of the next change.
     let mut open = Vec::new();
     let is_up_to = |row: &std::result::Result<BackupRow, BackupError>| match row {
         Ok(BackupRow::History { row, .. }) => row.key.as_bytes() <= key.as_bytes(),

@@ -21,7 +21,7 @@ use crate::sync_base::ExportBase;
 #[derive(Default)]
 pub(super) struct LocalItems {
     names: BTreeSet<String>,
-    /// Key and MD5 in the sync base, by the label of the item.
+    /// Key and MD5 for the sync base (the state at the last sync), by item label.
     subjects: BTreeMap<String, (SyncKey, Md5)>,
 }
 
@@ -122,8 +122,8 @@ impl RemoteOnlyScan<'_> {
         Ok(())
     }
 
-    /// Uses the sync base to determine whether this cluster has deleted an item. The history is used instead for betas,
-    /// which have no sync base, and for all configs if there is no sync base.
+    /// Uses the sync base (the state at the last sync) to determine whether this cluster has deleted an item. The
+    /// history is used instead for betas, which have no sync base, and for all configs if there is no sync base.
     async fn deletion(&mut self, item: &Item) -> Result<Deletion, ClientError> {
         let base = base_key_and_md5(item).and_then(|(about, _)| self.base.of(&about));
         let is_unchanged = match (item, base) {

@@ -44,7 +44,7 @@ pub(super) async fn put(
         if !has_content {
             client.draft_resource(it, there.is_some()).await?;
         }
-        // Must precede publishing the version, so that clients never get a disabled skill.
+        // The settings must be written before the version is published, so that clients never get a disabled skill.
         if overwrites || all.is_empty() {
             let before = all.first().map(|there| there.settings.clone());
             set_settings(client, it, &before.unwrap_or_default()).await?;
@@ -133,7 +133,7 @@ async fn set_state(client: &mut Client, it: &VersionCopy, there: State) -> Resul
     Ok(())
 }
 
-/// The route replaces all labels, so those of the other versions are sent too.
+/// Sets the labels of a version. The API replaces all labels, so those of the other versions are sent too.
 async fn set_labels(
     client: &mut Client,
     it: &VersionCopy,

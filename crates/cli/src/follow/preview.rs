@@ -8,7 +8,7 @@ const NO_BASE: &str = "There is no sync base for the remote registry: no import 
      exist on only one side are treated as new, even if the other side deleted them, and every difference is a \
      conflict.\n";
 
-/// Formats the writes to each side, one per line. Empty if the server sent no plan.
+/// Formats the planned writes to each registry, one per line. Empty if the server sent no plan.
 pub(super) fn text(plan: &Value, registry: &str, is_read_only: bool) -> String {
     if plan.is_null() {
         return String::new();

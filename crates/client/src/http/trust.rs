@@ -25,7 +25,7 @@ pub(super) struct TrustVerifier {
 }
 
 impl TrustVerifier {
-    /// `None` if none of the certificates is usable.
+    /// Creates the verifier. Returns `None` if none of the certificates is usable.
     pub(super) fn new(certificates: Vec<CertificateDer<'static>>) -> Option<TrustVerifier> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());

@@ -37,7 +37,7 @@ impl TokenHash {
     }
 }
 
-/// The user name under which the token with this name appears, for example in the audit log.
+/// Returns the user name that represents the API token `name`, for example in the audit log.
 pub(super) fn named(name: &str) -> String {
     format!("{TOKEN_USER_PREFIX}{name}")
 }

@@ -14,7 +14,8 @@ pub enum Denied {
          RNACOS_INIT_ADMIN_PASSWORD"
     )]
     NoAdministrator,
-    /// The token is the placeholder that a login without a valid password returns while applications need no login.
+    /// The token is the placeholder that is returned for a login with an invalid password while client authentication
+    /// is disabled.
     #[error("login failed because of an incorrect username or password: log in again!")]
     NotLoggedIn,
     /// The token is not valid.

@@ -14,8 +14,8 @@ use crate::model::wildcard::matches;
 /// The role with all permissions.
 pub const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
-/// Maximum number of users, of role bindings, of permissions and of API tokens. Every change copies the maps with
-/// references to their names, which takes about 1 ms at this size.
+/// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps (the names
+/// are reference-counted), which takes about 1 ms at this size.
 pub const ENTRIES_MAX: usize = 50_000;
 
 /// Maximum length in bytes of the name of a user or role, and of a resource.
@@ -29,7 +29,7 @@ pub struct User {
     /// Log index at which the user was created. It distinguishes a user from a deleted one of the same name, whose
     /// tokens must not be valid any more.
     pub created: u64,
-    /// Tokens issued before this log index are invalid. A new password raises it.
+    /// Tokens issued before this log index are invalid. A password change advances this index.
     pub tokens_since: u64,
     /// External account that the user logs in with. Such a user has no password.
     pub company: Option<Arc<ExternalUser>>,
@@ -55,7 +55,7 @@ impl User {
     }
 }
 
-/// A requested change.
+/// A requested change to users, roles, permissions, API tokens or signing secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
     /// Creates the first administrator. Rejected if the cluster has ever had one.
@@ -513,8 +513,8 @@ impl Directory {
         self.users.get(name)
     }
 
-    /// A number that distinguishes a user or API token from a deleted one of the same name; 0 if the name has no
-    /// account.
+    /// Returns a number that distinguishes a user or API token from a deleted one of the same name; 0 if no such user
+    /// or token exists.
     pub fn account_id(&self, name: &str) -> u64 {
         let of_token = || {
             self.token_by_user_name(name)

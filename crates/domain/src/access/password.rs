@@ -10,7 +10,8 @@ const COST: u32 = 10;
 /// Maximum cost of a hash from another registry: about a second on one core.
 const IMPORTED_COST_MAX: u32 = 14;
 
-/// bcrypt ignores any additional bytes, so longer passwords are rejected instead of being truncated silently.
+/// Maximum length of a password in bytes. bcrypt ignores additional bytes, so longer passwords are rejected instead of
+/// being truncated silently.
 const BYTES_MAX: usize = 72;
 
 /// Minimum length of a new password in characters.

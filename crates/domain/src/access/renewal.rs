@@ -57,7 +57,7 @@ pub struct RevokedSessions {
 impl RevokedSessions {
     /// Records the logout of a session whose tokens expire at `until_s` at the latest.
     pub fn note(&mut self, login: u64, until_s: u64, now_s: u64) {
-        // Nodes send each other entries that may already be known.
+        // The logout may already be recorded, because nodes exchange their lists of logged-out sessions.
         if let Some(known) = self.until_s.get_mut(&login) {
             *known = until_s.max(*known);
             return;

@@ -16,11 +16,11 @@ pub enum Action {
 /// The actions that a permission allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Actions {
-    /// `r`
+    /// Read only (`r`).
     Read,
-    /// `w`
+    /// Write only (`w`).
     Write,
-    /// `rw`
+    /// Read and write (`rw`).
     Both,
 }
 
@@ -91,9 +91,9 @@ impl Kind {
 pub struct Resource<'a> {
     /// Namespace ID; empty for the default namespace.
     pub namespace: &'a str,
-    /// Group.
+    /// Group of the resource.
     pub group: Option<&'a str>,
-    /// Kind.
+    /// Kind of the resource.
     pub kind: Kind,
     /// Data ID, service name, or lock key.
     pub name: Option<&'a str>,

@@ -74,8 +74,8 @@ impl TokenSecrets {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
-    /// The secrets after a change in the log entry with this index. `made` is the current cluster secret, if the change
-    /// replaces it.
+    /// Returns the secrets after applying a change from the log entry with this index. `made` is the current cluster
+    /// secret, if the change replaces it.
     pub(super) fn changed(
         &self,
         change: &SecretsChange,

@@ -221,9 +221,9 @@ pub fn encoded(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    /// 32 bytes.
+    /// A 32-byte secret.
     const ONE: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
-    /// 64 bytes.
+    /// A 64-byte secret.
     const OTHER: &str =
         "YWJjZGVmZ2hpamFiY2RlZmdoaWphYmNkZWZnaGlqYWJjZGVmZ2hpamFiY2RlZmdoaWphYmNkZWZnaGlqYWJjZA==";
 
@@ -301,7 +301,7 @@ mod tests {
         assert!(keys.read(&token, 500).is_err());
     }
 
-    /// Attacks known from other servers.
+    /// Covers token forgery attacks known from other servers.
     #[test]
     fn forged_tokens_are_rejected() {
         let keys = TokenKeys::parse(ONE).unwrap();

@@ -78,7 +78,7 @@ impl VisibilityFilter {
     }
 }
 
-/// False if the pattern cannot match any resource of this kind in this namespace.
+/// Returns false if the pattern cannot match any resource of this kind in this namespace.
 fn may_match(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
     let mut parts = pattern.splitn(3, ':');
     let first = parts.next().unwrap_or_default();

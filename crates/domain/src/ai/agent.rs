@@ -225,7 +225,8 @@ fn set_interfaces(card: &mut Object, interfaces: &[Value]) {
     card.insert("additionalInterfaces".to_owned(), others.into());
 }
 
-/// Each format has its own field for the extended card that authenticated clients get.
+/// Sets the extended card flag in both card formats, which use different fields for it. The extended card is served to
+/// authenticated clients.
 fn complete_extended(card: &mut Object) {
     let old = card.get("supportsAuthenticatedExtendedCard").cloned();
     let Some(capabilities) = card.get_mut("capabilities").and_then(Value::as_object_mut) else {

@@ -55,7 +55,7 @@ impl VersionChange {
     }
 }
 
-/// Rows of the audit log contain this text, so it is part of the log format.
+/// This format is stored in audit log rows, so it is part of the log format.
 impl fmt::Display for VersionChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(

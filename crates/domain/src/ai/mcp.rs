@@ -22,17 +22,17 @@ pub use self::specification::{
 use super::{Object, agent, list, name_in_service, summary, text, utc};
 use crate::model::{Md5, NamespaceId, ServiceKey, address, validate};
 
-/// Group of the summaries.
+/// Config group of the MCP server summaries.
 pub const VERSIONS: &str = "mcp-server-versions";
-/// Group of the versions.
+/// Config group of the MCP server versions.
 pub const SERVERS: &str = "mcp-server";
-/// Group of the tools.
+/// Config group of the tool specifications.
 pub const TOOLS: &str = "mcp-tools";
-/// Group of the resources.
+/// Config group of the resource specifications.
 pub const RESOURCES: &str = "mcp-resources";
 /// Group of the services whose instances serve a version.
 pub const ENDPOINTS: &str = "mcp-endpoints";
-/// Tag of all these configs.
+/// Tag of all configs that store MCP servers.
 pub const TAG: &str = "nacos.internal.config=mcp";
 /// Metadata key that marks a service which the registry created for a direct address and deletes with its version.
 pub const SERVICE_MARK: &str = "__nacos.ai.mcp.service__";
@@ -165,9 +165,9 @@ pub fn is_local(server: &Object) -> bool {
 pub struct ServiceRef {
     /// Namespace; empty or `public` for the default one.
     pub namespace: String,
-    /// Group.
+    /// Group of the service.
     pub group: String,
-    /// Name.
+    /// Name of the service.
     pub service: String,
     /// Protocol of its instances, if it is known.
     pub protocol: Option<String>,
@@ -206,7 +206,7 @@ pub fn owner_of(service: &ServiceKey) -> Option<String> {
 }
 
 /// Encodes a server name for use in its service names. A name that is invalid for a service is encoded like an agent
-/// name. So is a name that already looks encoded, which would otherwise collide with the services of another server.
+/// name. A name that already looks encoded is encoded again, to avoid collisions with the services of another server.
 fn encode_server_name(name: &str) -> String {
     if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
         return name.to_owned();

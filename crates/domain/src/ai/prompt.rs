@@ -41,7 +41,7 @@ impl Prompt {
     /// Serializes the prompt for storage. The output is deterministic.
     ///
     /// # Errors
-    /// None in practice: all fields are strings.
+    /// Never fails in practice, because all fields are strings.
     pub fn write(&self) -> serde_json::Result<Bytes> {
         serde_json::to_vec(self).map(Bytes::from)
     }

@@ -111,11 +111,11 @@ pub struct StoredVersion {
     pub version: Box<str>,
     /// State of the version.
     pub state: State,
-    /// MD5 that clients compare.
+    /// MD5 of the content, which clients use to detect changes.
     pub md5: Md5,
     /// Size of the content in bytes.
     pub bytes: u64,
-    /// Author of the version; empty without a login.
+    /// Author of the version; empty if the request was not authenticated.
     pub author: Box<str>,
     /// The author's commit message.
     pub message: Box<str>,
@@ -136,7 +136,7 @@ pub struct Resource {
     pub is_disabled: bool,
     /// Whether the resource is publicly readable, if the server allows public access.
     pub is_public: bool,
-    /// The user who created the resource; empty without a login.
+    /// The user who created the resource; empty if the request was not authenticated.
     pub owner: Box<str>,
     /// Search tags.
     pub tags: Vec<Box<str>>,
@@ -151,7 +151,7 @@ pub struct Resource {
 pub struct Content {
     /// The bytes to store.
     pub bytes: Bytes,
-    /// MD5 that clients compare.
+    /// MD5 of the content, which clients use to detect changes.
     pub md5: Md5,
     /// Author of the content.
     pub author: Box<str>,
@@ -161,7 +161,7 @@ pub struct Content {
     pub now_ms: i64,
 }
 
-/// A change of a resource, as proposed.
+/// A conditional write of a resource, as proposed to the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Put {
     /// The resource.

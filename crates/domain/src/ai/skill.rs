@@ -86,7 +86,7 @@ pub enum InvalidSkill {
     /// Two directories in an upload contain skills with the same name.
     #[error("two directories contain a skill named {0}: rename one of them")]
     Twice(String),
-    /// `SKILL.md` contains invalid UTF-8 in this line.
+    /// `SKILL.md` contains invalid UTF-8 at the given line number.
     #[error("SKILL.md, line {0}: invalid UTF-8; save the file as UTF-8")]
     Encoding(usize),
     /// `SKILL.md` has no front matter.
@@ -102,7 +102,7 @@ pub enum InvalidSkill {
     /// A field is missing from the front matter.
     #[error("SKILL.md has no {0}: add it to the front matter, between the --- lines")]
     Missing(&'static str),
-    /// The name in this line is invalid.
+    /// The skill name at the given line number is invalid.
     #[error("SKILL.md, line {0}: {1}")]
     NameAt(usize, Box<InvalidSkill>),
     /// The version in a file is invalid.
@@ -125,7 +125,8 @@ pub struct Skill {
     pub name: String,
     /// Description of the skill.
     pub description: String,
-    /// The version in its `SKILL.md`, or in `_meta.json` beside it. An error matters only for a new version.
+    /// The version declared in `SKILL.md` or in the adjacent `_meta.json`. A parse error is relevant only when a new
+    /// version is created.
     pub version: Result<Option<Version>, InvalidSkill>,
     /// Files of the skill, with [`MAIN`].
     pub files: Files,
@@ -180,7 +181,7 @@ pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
         if files.len() == FILES_MAX {
             return Err(InvalidSkill::TooLarge);
         }
-        // Check the declared size first. Extraction stops at the limit even if that size is false.
+        // Checks the declared size first. Extraction stops at the limit even if the declared size is wrong.
         if entry.size() > rest {
             return Err(InvalidSkill::TooLarge);
         }

@@ -10,7 +10,7 @@ pub const LENGTH_MAX: usize = 64;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Version {
     numbers: [u64; 3],
-    /// Without the `-`; empty for a release.
+    /// Pre-release identifiers, without the leading `-`; empty for a release.
     pre_release: Box<str>,
 }
 

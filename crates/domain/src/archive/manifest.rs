@@ -221,7 +221,7 @@ impl Manifest {
         })
     }
 
-    /// Paths of configs that were not taken, which means that the archive has no content for them.
+    /// Paths of the manifest's configs that have no matching entry in the archive.
     pub(super) fn remaining_paths(&self) -> impl Iterator<Item = String> {
         let rows = match self {
             Manifest::V2(rows) => Some(rows),

@@ -24,8 +24,9 @@ fn escaped(name: &str) -> String {
 /// Decodes the name of an entry; `None` if its encoding cannot be detected. `western` is the name decoded as code page
 /// 437.
 ///
-/// Windows writes names in the code page of its locale, without recording which one. Common Chinese characters in GBK
-/// are pairs of bytes from A1 upward. Western names have single accented letters between ASCII letters.
+/// Windows encodes names in the code page of its locale, without recording which one. In GBK, common Chinese characters
+/// are pairs of bytes of 0xA1 or higher. In Western code pages, accented letters are single bytes between ASCII
+/// letters.
 pub(crate) fn decoded<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str>> {
     if let Ok(name) = std::str::from_utf8(raw) {
         return Some(name.into());

@@ -253,7 +253,7 @@ fn archive_without_configs_is_rejected() {
 
 #[test]
 fn archives_of_other_servers_are_read() {
-    // Archives of r-nacos have entries for directories, and no list.
+    // Archives of r-nacos have entries for directories, and no manifest.
     let read = read_back(foreign(&[("g/", ""), ("g/a.json", "{}"), ("g/b", "")]));
     assert_eq!(
         read,
@@ -402,7 +402,7 @@ fn description_keeps_yaml_1_1_line_breaks_and_bom() {
         let mut configs = read_back(foreign(&[("g/a", "1"), (".metadata.yml", &list)]));
         configs.remove(0).0.attributes.description.expect("a description")
     };
-    // As Nacos writes them.
+    // Line breaks in the form that Nacos writes.
     assert_eq!(&*description("|\n    a\u{2028}"), "a\u{2028}");
     assert_eq!(
         &*description("|-\n    a\u{85}    b\n\u{2029}    c\n"),
@@ -410,6 +410,6 @@ fn description_keeps_yaml_1_1_line_breaks_and_bom() {
     );
     assert_eq!(&*description("\"a \\Lb\\N\"\n"), "a \u{2028}b\u{85}");
     assert_eq!(&*description("a\u{feff}b\n"), "a\u{feff}b");
-    // As YAML 1.2 allows them.
+    // Line breaks in the form that YAML 1.2 allows.
     assert_eq!(&*description("a\u{2028}b\n"), "a\u{2028}b");
 }

@@ -24,7 +24,7 @@ pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
     let is_break = |character: &char| *character == '\n' || BREAKS.contains(character);
     let original = ReplacedCharacters {
         breaks: text.chars().filter(is_break).collect(),
-        // Unicode reserves these for use within a program.
+        // Unicode reserves these noncharacters for internal use by programs.
         stand_in: ('\u{fdd0}'..='\u{fdef}').find(|character| !text.contains(*character)),
     };
     let modern = |character| match character {

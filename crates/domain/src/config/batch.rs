@@ -165,7 +165,7 @@ impl Step {
 }
 
 /// Computes the results of all steps in order. Each step sees the results of the previous ones. `stored` returns the
-/// current versions of a config, and `numbers` the IDs for the step at a position.
+/// current versions of a config, and `numbers` returns the IDs to assign to the step at a position.
 ///
 /// # Errors
 /// The position of the rejected step, and the reason. No change may be applied in that case.

@@ -24,7 +24,7 @@ pub enum VersionSelector {
     Gray {
         /// Name of the gray version.
         name: Box<str>,
-        /// Selects the clients that see it.
+        /// The rule that selects the clients of the gray version.
         rule: GrayRule,
     },
 }
@@ -98,15 +98,16 @@ pub struct Publish {
     pub app_name: Option<String>,
     /// Tags; `None` keeps the current ones.
     pub tags: Option<Vec<Box<str>>>,
-    /// `desc`; `None` if omitted, as for the following fields. Empty strings require feature level 3.
+    /// The Nacos `desc` attribute. This field and the next three are `None` if omitted. Empty strings require feature
+    /// level 3.
     pub description: Option<String>,
-    /// `use`
+    /// The Nacos `use` attribute.
     pub purpose: Option<String>,
-    /// `effect`
+    /// The Nacos `effect` attribute.
     pub effect: Option<String>,
-    /// `schema`
+    /// The Nacos `schema` attribute.
     pub schema: Option<String>,
-    /// Stored without being interpreted by the server.
+    /// Data key of an encrypted config. The server stores the key without interpreting it.
     pub encrypted_data_key: String,
     /// Condition for the publish (compare and set).
     pub expectation: Expectation,

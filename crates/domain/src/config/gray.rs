@@ -38,9 +38,9 @@ const APP_LABEL_PREFIX: &str = "app_";
 pub struct Gray {
     /// The config that this version belongs to.
     pub key: ConfigKey,
-    /// Unique within the config.
+    /// Name of the gray version, unique within the config.
     pub name: Box<str>,
-    /// Selects the clients that see it.
+    /// The rule that selects the clients of the gray version.
     pub rule: GrayRule,
     /// ID of the gray version.
     pub id: ConfigId,
@@ -120,16 +120,16 @@ impl RuleKind {
 /// Reason why a gray version cannot be published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum GrayError {
-    /// Nacos code 20010.
+    /// The config has too many gray versions (Nacos error code 20010).
     #[error("a config can have at most {GRAY_VERSIONS_MAX} gray versions")]
     TooMany,
-    /// Nacos code 20011.
+    /// The rule is malformed (Nacos error code 20011).
     #[error("the gray rule has an invalid format")]
     RuleFormat,
-    /// Nacos code 20012.
+    /// The rule version is not supported (Nacos error code 20012).
     #[error("the gray rule has an unknown version")]
     RuleVersion,
-    /// Nacos code 20013.
+    /// The rule kind is not supported (Nacos error code 20013).
     #[error("the gray rule has an unknown type")]
     RuleKind,
 }
@@ -221,7 +221,8 @@ impl GrayRule {
     }
 }
 
-/// Also accepts host names, because SDKs can be configured to send one instead of an IP address.
+/// Returns whether the string is an IP address or a host name. SDKs can be configured to send a host name instead of an
+/// IP address.
 fn is_address(text: &str) -> bool {
     let (address, _zone) = address::strip_brackets(text)
         .split_once('%')

@@ -16,7 +16,7 @@ pub struct HistoryId(pub u64);
 pub(crate) const POSITION_BITS: u32 = 12;
 
 impl HistoryId {
-    /// Log index of the entry that made the change.
+    /// Log index of the entry that applied the change.
     pub fn index(self) -> u64 {
         self.0 >> POSITION_BITS
     }
@@ -48,7 +48,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// `I`, `U` or `D`.
+    /// Returns the operation code used by Nacos: `I`, `U` or `D`.
     pub fn as_str(self) -> &'static str {
         match self {
             Operation::Insert => "I",

@@ -29,9 +29,9 @@ const CONFIG_BYTES: usize = 700;
 
 /// All applied configs and gray versions.
 ///
-/// Reads are frequent (each client request for a config ends here) and wait at most for one insertion into a small map.
-/// There is a single writer. It publishes a change here only after it was written to the tables, so the tables are
-/// always at least as new.
+/// Reads are frequent (every client request for a config uses the store) and wait at most for one insertion into a
+/// small map. There is a single writer. It publishes a change to the store only after writing it to the tables, so the
+/// tables are never older than the store.
 #[derive(Debug)]
 pub struct Store {
     hasher: SecretHash,
@@ -353,7 +353,7 @@ impl Store {
             None => write(self.shard(key)).take(key),
         };
         self.count_bytes(added, old.as_ref().map_or(0, |found| bytes_of(&found.0)));
-        // Dropped after the lock is released, so that readers need not wait for it.
+        // The old entry is dropped after the lock is released, so that the drop does not block readers.
         let old = old.map(|found| found.0.id);
         if old == new {
             return;
@@ -399,7 +399,8 @@ impl Store {
     }
 }
 
-/// Ignores poisoning: no code panics while it holds one of these locks, and the maps are consistent between two calls.
+/// Acquires a read lock and ignores poisoning: no code panics while it holds one of these locks, and the maps are
+/// consistent between two calls.
 fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use crate::model::ServiceKey;
 use crate::naming::{BUCKETS, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
 
-/// Summary of a node's copy of an origin's records.
+/// Summary of a node's replica of the records of one origin (one run of a node).
 #[derive(Clone, Debug, PartialEq)]
 pub struct OriginDigest {
-    /// The origin.
+    /// The node run that owns the records.
     pub origin: Origin,
     /// All changes up to this revision are known.
     pub known: Revision,
@@ -20,7 +20,8 @@ pub struct OriginDigest {
     /// a node of an earlier version.
     pub silent_ms: u64,
     /// `None` while the sender is connected to the origin. Otherwise the time for which no node has been connected to
-    /// it, in milliseconds. It is forwarded so that a node that receives the copies does not restart the grace period.
+    /// the origin, in milliseconds. The value is forwarded so that a node that receives the replicated records does not
+    /// restart the grace period.
     pub absent_ms: Option<u64>,
 }
 
@@ -49,7 +50,7 @@ pub enum Message {
     Changes(Arc<Batch>),
     /// Acknowledges changes up to a revision. Also the response to a rejected batch.
     Known {
-        /// The origin of the changes.
+        /// The node run that owns the changes.
         origin: Origin,
         /// All changes up to this revision are known.
         known: Revision,
@@ -78,7 +79,7 @@ pub enum Message {
     AskVerify,
     /// Requests the records of an origin in some buckets.
     Ask {
-        /// The origin.
+        /// The node run whose records are requested.
         origin: Origin,
         /// Indexes of the buckets.
         buckets: Vec<usize>,
@@ -87,6 +88,6 @@ pub enum Message {
     },
     /// Response to [`Message::Ask`]: one page of a bucket. The next page must be requested separately.
     Bucket(BucketPage),
-    /// New stamps of the services whose visible content has changed on the sender.
+    /// New stamps (logical timestamps) of the services whose visible content has changed on the sender.
     Stamps(Vec<(ServiceKey, Stamp)>),
 }

@@ -362,7 +362,8 @@ impl Distro {
                     registry.raise_stamp_to(now_ms, &service, stamp);
                 }
             }
-            // The sender is not the origin that the message names, or the message is about another run of this node.
+            // The message is ignored: its sender is not the origin that it names, or it refers to another run of this
+            // node.
             Message::Hello { .. } | Message::Changes(_) | Message::Known { .. } => {}
         }
     }
@@ -382,7 +383,7 @@ impl Distro {
         }
         self.request_digests_again(now_ms);
         registry.set_single_node(self.members_known && self.members.len() == 1);
-        // Without other members, no acknowledgements are needed.
+        // A single node needs no acknowledgements.
         self.on_confirmed(registry);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
         if now_ms >= self.verified_ms + VERIFY_MS {
@@ -576,7 +577,7 @@ impl Distro {
                 self.given_up.insert(origin.node, origin.boot);
                 match registry.drop_origin(now_ms, origin) {
                     DropProgress::All => drop(self.absent.remove(&origin)),
-                    // The next poll continues.
+                    // The next poll drops more records.
                     DropProgress::More => {}
                     // The remaining records are checked again after [`VERIFY_MS`].
                     DropProgress::Covering => {
@@ -588,8 +589,8 @@ impl Distro {
         }
     }
 
-    /// Requests the digests of all peers again if a peer was lost while this node was loading from it. The others did
-    /// not offer their copies of its records while it was connected.
+    /// Requests the digests of all peers again if a peer was lost while this node was loading from it. While that peer
+    /// was connected, the other peers did not offer their replicas of its records.
     fn request_digests_again(&mut self, now_ms: u64) {
         if !std::mem::take(&mut self.lost) || !self.is_loading() {
             return;

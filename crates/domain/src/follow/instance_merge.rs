@@ -77,13 +77,14 @@ pub(super) struct InstanceMerge {
     pub(super) base: Option<Arc<Instance>>,
     /// Remote writes that may still appear in lists, oldest first.
     sent: Vec<Arc<Instance>>,
-    /// Values that this cluster previously left at the address. They may be listed until both sides are in sync.
+    /// Values that this cluster previously wrote for the address. The remote registry may list them until both sides
+    /// are in sync.
     earlier: Vec<Arc<Instance>>,
     /// Time of the last write, in milliseconds.
     sent_ms: u64,
     /// Whether the last write was a retry.
     is_repeated: bool,
-    /// Whether the remote registry is known to have an edit for the instance.
+    /// Whether the remote registry is known to have an operator edit for the instance.
     pub(super) is_edited: bool,
 }
 
@@ -127,8 +128,8 @@ impl InstanceMerge {
                 .chain(&self.earlier)
                 .any(|sent| field.is_same(sent, there))
         };
-        // A third value that appears after the local one was written is newer. If it is not, the local value is listed
-        // next and counts as a remote change.
+        // A third value that appears after the local value was written is assumed to be newer. If the assumption is
+        // wrong, the next list contains the local value, which then counts as a remote change.
         let is_written = |field: Field<'_>| self.sent.last().is_some_and(|last| field.is_same(last, here));
         let is_newer = |field: Field<'_>| is_written(field) && !field.is_same(there, &base);
         let merged = with_fields_from(here, there, |field| {

@@ -15,7 +15,8 @@ pub struct NewNameSearch<'a, K> {
     parts: Vec<RowRange>,
     /// Number of rows that may still be read.
     rows_left: usize,
-    /// The end of the list is read first, because servers that do not sort their lists append new names.
+    /// Whether the search is reading the end of the list. The end is read first, because servers that do not sort their
+    /// lists append new names.
     is_at_end: bool,
     found: Vec<K>,
 }

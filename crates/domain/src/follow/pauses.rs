@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// Minimum pause. If an application registers at the address of its copy, Nacos 2 lists the address twice until the next
-/// comparison.
+/// Minimum pause between comparisons. If an application registers remotely at the address of its synced instance, Nacos
+/// 2 lists the address twice until the next comparison.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// Returns the pause after a comparison. Listing takes longer with more data, so the pause is `times` the time taken to

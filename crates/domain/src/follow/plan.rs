@@ -8,13 +8,13 @@ use super::{BaseMd5s, Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, LocalInstances, OverridePatch};
 
-/// Who registered a remote instance, according to its marker.
+/// Who registered a remote instance, according to the sync marker in its metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InstanceOrigin {
-    /// The instance has no marker.
+    /// An application registered the instance: its metadata has no sync marker.
     ByApplication,
-    /// The instance has the marker of this cluster. An edit in the Nacos console also passes the marker on to the next
-    /// instance at that address.
+    /// The instance has the sync marker (a metadata entry) of this cluster. An edit in the Nacos console also passes
+    /// the marker on to the next instance at that address.
     ByUs,
     /// The sync worker of another cluster registered the instance.
     ByAnother,
@@ -25,7 +25,7 @@ pub enum InstanceOrigin {
 pub struct RemoteInstance {
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the copy marker.
+    /// Settings of the instance, without the metadata entry that marks a synced instance.
     pub registered: Registered,
     /// Who registered the instance.
     pub made: InstanceOrigin,
@@ -34,8 +34,8 @@ pub struct RemoteInstance {
 /// A service as listed by the remote registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RemoteService {
-    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC and its copy
-    /// is kept alive over HTTP.
+    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC while the sync
+    /// worker keeps a synced instance at that address alive over HTTP.
     pub ephemeral: Vec<RemoteInstance>,
     /// The persistent instances.
     pub persistent: BTreeMap<Endpoint, Registered>,
@@ -80,7 +80,7 @@ pub struct Comparison<'a> {
 /// The kind of remote instance that a write targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteTarget {
-    /// The copy of a locally registered instance.
+    /// The remote copy of a locally registered instance.
     Copy,
     /// An instance that its application registered remotely.
     Application,
@@ -95,7 +95,7 @@ pub enum WriteOperation {
     Register,
     /// Edits the instance, as an operator does. Replaces the previous edit.
     Edit,
-    /// Removes the copy marker and the heartbeat settings from an operator's edit, and keeps the rest.
+    /// Removes the sync marker and the heartbeat settings from the metadata of an operator's edit, and keeps the rest.
     Unmark,
     /// Deregisters the instance, as an application does.
     Deregister,
@@ -110,7 +110,7 @@ pub struct RemoteWrite {
     pub target: WriteTarget,
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the copy marker.
+    /// Settings of the instance, without the metadata entry that marks a synced instance.
     pub registered: Registered,
 }
 
@@ -124,15 +124,15 @@ pub struct SyncPlan {
     pub stored: Vec<(Endpoint, Registered)>,
     /// Operator patches to apply locally.
     pub patches: Vec<(Endpoint, OverridePatch)>,
-    /// Local copies to register, or to remove immediately.
+    /// Local copies of remote instances to register, or to remove immediately.
     pub copies: Vec<(Endpoint, Option<Registered>)>,
-    /// Local copies to remove, subject to the removal limits.
+    /// Local copies of remote instances to remove, subject to the removal limits.
     pub gone: Vec<(Endpoint, RemovalEffect)>,
     /// Persistent instances to remove from the given side, subject to the removal limits.
     pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
     pub writes: Vec<RemoteWrite>,
-    /// Remote copies to stop tracking after the writes.
+    /// Remote copies of local instances to stop tracking after the writes.
     pub ended: Vec<Endpoint>,
     /// Persistent instances that both sides have changed.
     pub conflicts: Vec<Endpoint>,

@@ -18,7 +18,7 @@ use super::{Registered, SyncRecord};
 use crate::model::Endpoint;
 use crate::naming::{Instance, preserved};
 
-/// How long a deregistered copy may still be listed, in milliseconds.
+/// How long the remote registry may still list a synced instance after its deregistration, in milliseconds.
 const STALE_LISTING_MS: u64 = 5_000;
 /// Retry interval for a failed deregistration, in milliseconds.
 const DEREGISTER_RETRY_MS: u64 = 2_000;
@@ -45,10 +45,10 @@ pub(super) struct ClassifiedInstances<'a> {
 #[derive(Clone, Debug, Default)]
 struct RemoteCopy {
     link: InstanceMerge,
-    /// The sync record in the replicated state. A copy is never registered without one, because the next leader must
-    /// know all copies.
+    /// The sync record in the replicated state. An instance is never copied to the remote registry without a record,
+    /// because the next leader must know all copied instances.
     note: Option<SyncRecord>,
-    /// The registered content; `None` if this node has not compared the copy yet.
+    /// The registered settings; `None` if this node has not compared the synced instance yet.
     content: Option<Registered>,
     /// The instance as the remote registry last listed it.
     listed: Option<Arc<Instance>>,
@@ -69,8 +69,8 @@ pub const HEARTBEAT_METADATA_KEYS: [&str; 3] = [
     preserved::DELETE_TIMEOUT,
 ];
 
-/// Strips the heartbeat settings from an instance. The sync worker sends a heartbeat every 5 s, so a shorter timeout
-/// would expire the copy.
+/// Strips the heartbeat settings from an instance. The sync worker sends a heartbeat every 5 s, so the synced instance
+/// would expire with a shorter timeout.
 pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
     if HEARTBEAT_METADATA_KEYS
         .iter()
@@ -156,13 +156,14 @@ impl RemoteCopies {
         Some(copy.content.as_ref())
     }
 
-    /// Whether the copy has appeared in a remote list, so that edits at its address are known.
+    /// Whether the synced instance has appeared in a remote list, so that operator edits at its address are known.
     pub(super) fn is_listed(&self, endpoint: &Endpoint) -> bool {
         let copy = self.0.get(endpoint);
         copy.is_some_and(|copy| copy.is_active() && copy.listed.is_some())
     }
 
-    /// Whether the remote edit of an application may expire now, because a copy at the same address was deregistered.
+    /// Whether the remote edit of an application may expire now, because a synced instance at the same address was
+    /// deregistered.
     pub(super) fn edit_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
         let ended_ms = self
             .0
@@ -194,8 +195,8 @@ impl RemoteCopy {
         self.note.is_some() && self.ended_ms.is_none()
     }
 
-    /// Whether the metadata of the copy was replaced, which Nacos 1 and r-nacos allow. An application that registered
-    /// in its place would have the same metadata as it has locally.
+    /// Whether the metadata of the synced instance was replaced, which Nacos 1 and r-nacos allow. An application that
+    /// registered in its place would have the same metadata as it has locally.
     fn has_lost_marker(&self, sides: Comparison<'_>, listed: &RemoteInstance) -> bool {
         let theirs = without_heartbeat_settings(&listed.registered.instance);
         let differs =
@@ -208,7 +209,8 @@ impl RemoteCopy {
             && here.is_some_and(differs)
     }
 
-    /// Starts a new copy. A list may still show the previous copy, and an edit by this cluster may outlive that copy.
+    /// Starts syncing a new instance. A remote list may still show the previous synced instance, and an edit by this
+    /// cluster may outlive that instance.
     fn begin(&mut self, now_ms: u64, registered: &Registered) {
         let has_just_ended = self
             .ended_ms
@@ -222,7 +224,7 @@ impl RemoteCopy {
         self.link = InstanceMerge::new(&plain, earlier.collect(), self.link.is_edited);
     }
 
-    /// Registers the copy and propagates changes in both directions.
+    /// Registers the synced instance in the remote registry and propagates changes in both directions.
     fn sync_copy(
         &mut self,
         sides: Comparison<'_>,
@@ -270,8 +272,8 @@ impl RemoteCopy {
         if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
             plan.write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
-        // An edit replaces the previous edit, which is known only from a list. So a new copy is edited only if it might
-        // receive traffic.
+        // An edit replaces the previous edit, which is known only from a list. So a newly synced instance is edited
+        // only if it might receive traffic.
         let is_held = sides
             .here
             .copies
@@ -290,7 +292,7 @@ impl RemoteCopy {
             self.link.is_edited = true;
             plan.edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
-        // The edit must exist before its marker is removed. Otherwise Nacos would create an edit that enables the
+        // The edit must exist before its sync marker is removed. Otherwise Nacos would create an edit that enables the
         // instance.
         if sides.rules.keeps_edits && wanted.instance != here {
             plan.write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
@@ -298,7 +300,7 @@ impl RemoteCopy {
         self.listed = there.or(self.listed.take());
     }
 
-    /// Removes the copy. Returns whether it must still be tracked.
+    /// Removes the synced instance from the remote registry. Returns whether the instance must still be tracked.
     fn remove_copy(
         &mut self,
         sides: Comparison<'_>,
@@ -319,7 +321,7 @@ impl RemoteCopy {
         let has_returned = sorted.addresses.contains(&address(endpoint));
         self.was_doubled = listed.is_some() && has_returned;
         if listed.is_none() && has_returned {
-            // The application has registered in place of the copy.
+            // The application has registered remotely in place of the synced instance.
             return true;
         }
         let mut last = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
@@ -328,8 +330,8 @@ impl RemoteCopy {
         });
         plan.write(WriteOperation::Deregister, WriteTarget::Copy, endpoint, &last);
         if sides.rules.keeps_edits && self.link.is_edited && (listed.is_some() || self.listed.is_some()) {
-            // The remote edit outlives the copy. It must keep neither the marker nor the disabled state from the
-            // application's shutdown.
+            // The remote edit outlives the synced instance. The edit must keep neither the sync marker nor the disabled
+            // state from the application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
             last.instance = sides.here.with_overrides(endpoint, &last.instance);
             plan.edit(sides.rules, WriteTarget::Copy, endpoint, &last);

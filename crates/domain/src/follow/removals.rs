@@ -31,8 +31,8 @@ pub enum RemovalEffect {
     LeavesOthers,
     /// A service is left without instances.
     EmptiesService,
-    /// The number of new local instances is at least the number of missing copies of the service. The applications have
-    /// probably migrated and have different addresses now.
+    /// The number of new local instances is at least the number of the service's instances that are missing remotely.
+    /// The applications have probably migrated and have different addresses now.
     Replaced,
     /// The remote registry dropped the instance while running, so its clients do not get the instance either.
     Witnessed,
@@ -183,7 +183,7 @@ mod tests {
             counts(&removals.decide(30_000, missing(0..1, EmptiesService), 99, Some(0))),
             (1, 0, 0)
         );
-        // The entry reappeared in between.
+        // The entry reappears before the delay has passed.
         let mut removals = RemovalGuard::default();
         assert_eq!(
             counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),

@@ -81,13 +81,13 @@ impl ServiceSyncState {
         self.persistent.record_deregistration(now_ms, endpoint);
     }
 
-    /// Returns the remote copies that need heartbeats.
+    /// Returns the instances that were copied to the remote registry and need heartbeats.
     pub fn remote_copies(&self) -> impl Iterator<Item = &Endpoint> {
         self.there.active_endpoints()
     }
 
-    /// Returns the registered content of a remote copy: `None` if it was removed, `Some(None)` if it has not been
-    /// compared yet.
+    /// Returns the settings of an instance that was copied to the remote registry: `None` if it was removed,
+    /// `Some(None)` if it has not been compared yet.
     pub fn remote_copy(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
         self.there.content(endpoint)
     }

@@ -96,7 +96,7 @@ impl SyncTask {
     /// that it points to the same registry.
     ///
     /// # Errors
-    /// `next` targets another registry, which does not have the existing copies, or uses a different sync mode.
+    /// `next` targets another registry, which does not have the instances synced so far, or uses a different sync mode.
     pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), FollowRejection> {
         match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
             true => Ok(()),
@@ -122,9 +122,10 @@ pub enum SyncPhase {
     /// Keeps both sides in sync.
     #[default]
     Running,
-    /// Only keeps the remote copies alive. A restored cluster starts in this phase.
+    /// Only sends heartbeats for the instances that were copied to the remote registry. A restored cluster starts in
+    /// this phase.
     Paused,
-    /// Removes the copies, then deletes the task.
+    /// Removes the synced instances, then deletes the task.
     Ending,
     /// Deletes the task without contacting the remote registry.
     Dropping,
@@ -151,7 +152,7 @@ pub enum SyncKey {
     Config(ConfigKey),
     /// A persistent instance.
     Persistent(ServiceKey, Endpoint),
-    /// A copy in the remote registry.
+    /// A local instance that was copied to the remote registry.
     Copy(ServiceKey, Endpoint),
     /// A namespace. Requires feature level 5.
     Namespace(NamespaceId),
@@ -180,7 +181,7 @@ pub enum SyncRecord {
         /// The remote registry. Any registry other than that of the current task requires feature level 5.
         registry: RegistryId,
     },
-    /// A copy was created in the remote registry.
+    /// A local instance was copied to the remote registry.
     Made,
 }
 
@@ -204,7 +205,7 @@ impl SyncRecord {
         }
     }
 
-    /// The MD5s of both sides; `None` for a copy.
+    /// The MD5s of both sides; `None` for the record of an instance that was copied to the remote registry.
     pub fn base_md5s(self) -> Option<BaseMd5s> {
         match self {
             SyncRecord::Agreed { agreed, .. } => Some(agreed),
@@ -247,11 +248,11 @@ pub enum SyncEdit {
     Confirm,
     /// Stores or deletes sync records. The size limit is that of a naming command.
     Note(Vec<(SyncKey, Option<SyncRecord>)>),
-    /// Registers, updates or removes local copies. The size limit is that of a naming command.
+    /// Registers, updates or removes local copies of remote instances. The size limit is that of a naming command.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
     /// Reports the sync progress.
     Report(Report),
-    /// Deletes the task. No copies may remain, and below feature level 5 no sync records either.
+    /// Deletes the task. No synced instances may remain, and below feature level 5 no sync records either.
     End,
 }
 
@@ -281,10 +282,10 @@ pub enum FollowRejection {
     /// Another registry is being synced.
     #[error("this cluster is already syncing with another registry; finish that sync first")]
     Busy,
-    /// There is no task.
+    /// There is no sync task.
     #[error("this cluster is not syncing with another registry")]
     Nothing,
-    /// Copies or sync records remain.
+    /// Synced instances or sync records remain.
     #[error("the sync state has not been fully cleaned up yet")]
     NotEmpty,
 }

@@ -22,7 +22,7 @@ pub enum Copier {
 }
 
 impl Copier {
-    /// All copiers.
+    /// All copy operations.
     pub const ALL: [Copier; 5] = [
         Copier::Import,
         Copier::Export,

@@ -1,5 +1,5 @@
-//! The IDs of all tables. Each table belongs to a kind; see [`StoredKind::place`](super::StoredKind::place).
-//! `state/rows.rs` describes their keys and rows.
+//! The IDs of all tables. Each table belongs to a kind; see `StoredKind::storage_location`. `state/rows.rs` describes
+//! their keys and rows.
 
 use storage::Table;
 

@@ -17,13 +17,13 @@ pub struct Attributes {
     pub app_name: Box<str>,
     /// `configTags`, in the order given by the author.
     pub tags: Vec<Box<str>>,
-    /// `desc`; `None` if it was never set, as for the following fields.
+    /// The Nacos `desc` attribute. This field and the next three are `None` if they were never set.
     pub description: Option<Box<str>>,
-    /// `use`
+    /// The Nacos `use` attribute.
     pub purpose: Option<Box<str>>,
-    /// `effect`
+    /// The Nacos `effect` attribute.
     pub effect: Option<Box<str>>,
-    /// `schema`
+    /// The Nacos `schema` attribute.
     pub schema: Option<Box<str>>,
     /// `encryptedDataKey`, which applications use to decrypt the content. The server does not interpret it; empty for
     /// none.

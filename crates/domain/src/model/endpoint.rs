@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock};
 pub struct Endpoint {
     /// IP address or host name, as given by the client.
     pub ip: Arc<str>,
-    /// 0 to 65,535.
+    /// Port number, from 0 to 65,535.
     pub port: u16,
     /// Name of the cluster within the service.
     pub cluster: Arc<str>,

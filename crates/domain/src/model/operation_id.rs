@@ -11,7 +11,7 @@ pub struct OperationId {
     pub node: NodeId,
     /// Incarnation of that node.
     pub incarnation: Incarnation,
-    /// Boot number within the incarnation, as counted in the mark file.
+    /// Number of the node's start within the incarnation. The storage layer persists this counter.
     pub boot: Boot,
     /// Sequence number of the command within the session, starting at 1; 0 identifies the session itself.
     pub counter: u64,

@@ -10,7 +10,7 @@ pub struct PageRequest {
 }
 
 impl PageRequest {
-    /// `None` if either number is zero, which Nacos rejects.
+    /// Creates a page request. Returns `None` if either number is zero, which Nacos rejects.
     pub fn new(number: usize, size: usize) -> Option<PageRequest> {
         (number > 0 && size > 0).then_some(PageRequest { number, size })
     }

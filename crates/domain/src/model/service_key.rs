@@ -63,7 +63,7 @@ impl ServiceKey {
         NamespaceId::new(self.namespace())
     }
 
-    /// `group@@service`.
+    /// The grouped name, `group@@service`.
     pub fn grouped(&self) -> &str {
         &self.text[self.grouped_at as usize..]
     }

@@ -47,7 +47,8 @@ pub const PUBLISH_LIMITS: AttributeLimits = AttributeLimits {
     encrypted_data_key: 1_024,
 };
 
-/// Limits for copies. Nacos does not validate imports, so its configs can have any value that fits into its tables.
+/// Attribute limits for copied or imported configs. Nacos does not validate imports, so its configs can have any value
+/// that fits into its tables.
 pub const COPY_LIMITS: AttributeLimits = AttributeLimits {
     tags: 1_024,
     tag: 128,
@@ -309,19 +310,19 @@ pub fn content(text: &str) -> Result<(), ValidationError> {
 pub struct Attributes<'a> {
     /// Tags separated by commas.
     pub config_tags: &'a str,
-    /// `desc`
+    /// The Nacos `desc` attribute.
     pub description: &'a str,
-    /// `use`
+    /// The Nacos `use` attribute.
     pub purpose: &'a str,
-    /// `effect`
+    /// The Nacos `effect` attribute.
     pub effect: &'a str,
-    /// `type`
+    /// The Nacos `type` attribute.
     pub kind: &'a str,
-    /// `schema`
+    /// The Nacos `schema` attribute.
     pub schema: &'a str,
-    /// `appName`
+    /// The Nacos `appName` attribute.
     pub app_name: &'a str,
-    /// `encryptedDataKey`
+    /// The Nacos `encryptedDataKey` attribute.
     pub encrypted_data_key: &'a str,
 }
 

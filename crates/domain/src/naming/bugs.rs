@@ -81,7 +81,7 @@ pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
     ENABLED_BUG.get() == Some(bug)
 }
 
-/// False in any server except one that was built with this bug.
+/// Returns false unless the server was built with this injected bug.
 #[cfg(not(test))]
 pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
     use crate::seeded;

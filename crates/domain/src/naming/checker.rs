@@ -36,9 +36,9 @@ pub enum Checker {
 /// The request of an HTTP health check, and the expected response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpCheck {
-    /// Begins with `/`; printable ASCII without spaces.
+    /// Request path. It begins with `/` and consists of printable ASCII without spaces.
     pub path: Box<str>,
-    /// Names are tokens, values printable ASCII.
+    /// Request headers. Names are HTTP tokens, and values are printable ASCII.
     pub headers: Headers,
     /// The status code that a healthy instance returns.
     pub expected: u16,

@@ -54,7 +54,7 @@ pub enum DnsNameError {
     Length,
     /// The group, or the last label of all its names, is the reserved word `addr`.
     Reserved,
-    /// Other services differ from this one only in case, and this one is not the lower-case one.
+    /// Other service names differ from this one only in case, and the lower-case name takes precedence over this one.
     Case,
     /// Every name of the service resolves to another service; the key is one of those services.
     Taken(ServiceKey),

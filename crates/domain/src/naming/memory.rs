@@ -8,7 +8,7 @@ use super::record::Body;
 use super::registry::Registry;
 use super::service::Entry;
 
-/// Memory of a record, a persistent instance or a copy, without metadata, in bytes.
+/// Memory of a record, a persistent instance or a synced instance, without metadata, in bytes.
 const RECORD_BYTES: usize = 480;
 /// Memory of a service without its instances, in bytes.
 const SERVICE_BYTES: usize = 1_200;

@@ -62,7 +62,7 @@ impl OwnKeys {
         let id = block.free.pop().unwrap_or_else(|| {
             let next = number * BLOCK_KEYS + block.slots.len();
             block.slots.push(None);
-            // Four billion records would take two TiB of memory.
+            // The ID cannot overflow in practice: four billion records would take two TiB of memory.
             RecordId(u32::try_from(next).unwrap_or(u32::MAX))
         });
         block.slots[id.slot()] = Some(key);

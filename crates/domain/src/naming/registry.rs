@@ -54,7 +54,8 @@ pub enum RegistryEvent {
         /// Address of the last instance.
         last: Endpoint,
     },
-    /// A registration has replaced the copy at the same address, or the reverse. Readers see no difference.
+    /// A local registration has replaced the instance synced from a remote registry at the same address, or the
+    /// reverse. Readers see no difference.
     Replaced(ServiceKey),
     /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
     /// that it is alive, [`Registry::reregister_hidden`] registers the instance again.
@@ -129,7 +130,7 @@ pub struct Registry {
     pub(super) copies: BTreeMap<Origin, ReplicaState>,
     pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
-    /// See [`Registry::take_restamped`].
+    /// Services whose stamps (logical timestamps) must be sent to peers; see [`Registry::take_restamped`].
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
     pub(super) is_alone: bool,
@@ -137,11 +138,11 @@ pub struct Registry {
     pub(super) confirmed_by_all: Revision,
     /// Number of tombstones written by this node.
     pub(super) tombstones: usize,
-    /// See [`Registry::renew_deadlines`].
+    /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_deadlines`].
     pub(super) renewed_ms: u64,
     /// Clients of lost nodes that are reconnecting.
     pub(super) returning: ReconnectTracker,
-    /// See [`Registry::set_bytes_max`].
+    /// Memory limit in bytes; see [`Registry::set_bytes_max`].
     pub(super) bytes_max: usize,
 }
 

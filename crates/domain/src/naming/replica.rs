@@ -22,12 +22,14 @@ use super::stamp::Stamp;
 #[derive(Debug, Default)]
 pub(super) struct ReplicaState {
     pub(super) floor: Revision,
-    /// The newest revision of any replicated record. It is above the floor if that change arrived out of order.
+    /// The newest revision of any replicated record. It is above the floor (the revision up to which all changes are
+    /// known) if that change arrived out of order.
     newest: Revision,
     pub(super) digest: Digest,
     pub(super) records: usize,
-    /// Set while the records are being removed incrementally: the next bucket and the previous floor. The floor itself
-    /// is 0 meanwhile, so that a missing record is not mistaken for a removed one.
+    /// Set while the records are being removed incrementally: the next bucket, and the previous floor (the revision up
+    /// to which all changes were known). The floor itself is 0 meanwhile, so that a missing record is not mistaken for
+    /// a removed one.
     pub(super) dropping: Option<(usize, Revision)>,
 }
 
@@ -54,7 +56,7 @@ pub struct Delta {
     pub revision: Revision,
     /// The new content; `None` if the record was removed.
     pub written: Option<(Stamp, Body)>,
-    /// The sender's stamp of the service. The receiver raises its own at least to this.
+    /// The sender's stamp (logical timestamp) of the service. The receiver raises its own stamp to at least this value.
     pub service_stamp: Stamp,
 }
 
@@ -74,7 +76,7 @@ pub struct Batch {
 /// The reason why a batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchRejected {
-    /// Earlier changes are missing; the sender must start from the floor.
+    /// Earlier changes are missing; the sender must restart from the revision `floor`.
     #[error("changes after revision {} are missing", .floor.0)]
     Gap {
         /// All changes up to this revision are known.
@@ -96,13 +98,13 @@ impl Registry {
         self.changes.newest()
     }
 
-    /// Digest of this node's records as of [`Registry::newest`].
+    /// Digest of this node's records as of its newest revision.
     pub fn own_digest(&self) -> &Digest {
         &self.digest
     }
 
-    /// Returns at most `count_max` changes of this node after `floor_of`. Returns `None` if later removals have been
-    /// discarded, in which case entire buckets must be sent.
+    /// Returns at most `count_max` changes of this node after the revision `known`. Returns `None` if later removals
+    /// have been discarded, in which case entire buckets must be sent.
     pub fn batch(&self, known: Revision, count_max: usize) -> Option<Batch> {
         let mut through = self.changes.newest();
         let mut deltas = preallocate_deltas(known, through, count_max);
@@ -185,7 +187,8 @@ impl Registry {
         newest.max(self.floor_of(origin))
     }
 
-    /// Returns the other origins whose records this node replicates, each with its floor and record count.
+    /// Returns the other origins whose records this node replicates, each with the revision up to which all its changes
+    /// are known, and its record count.
     pub fn origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
         let copies = self.copies.iter();
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))

@@ -44,7 +44,8 @@ pub(crate) struct Entry {
     /// A copy of an ephemeral instance from a remote registry (`crate::follow`). It is visible as long as no client has
     /// registered the instance locally.
     pub(super) copy: Option<Box<StoredInstance>>,
-    /// See [`HealthDetails::since_ms`](super::health::HealthDetails::since_ms).
+    /// Monotonic time of the last health change, in milliseconds; see
+    /// [`HealthDetails::since_ms`](super::health::HealthDetails::since_ms).
     pub(super) health_since_ms: Option<NonZeroU64>,
 }
 
@@ -96,14 +97,15 @@ pub(super) struct EditOutcome {
     /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
     /// while the instance exists.
     pub(super) is_deregistered: bool,
-    /// True if readers now see a registration instead of a copy, or the reverse.
+    /// True if readers now see a local registration instead of an instance synced from a remote registry, or the
+    /// reverse.
     pub(super) is_replaced: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Service {
     pub(super) key: ServiceKey,
-    /// Called `lastRefTime` in Nacos. Rises with every visible change.
+    /// Logical timestamp of the service, called `lastRefTime` in Nacos. It increases with every visible change.
     pub(super) stamp: Stamp,
     /// The stamp of the last visible change. `stamp` may have been raised since then without one.
     pub(super) content: Stamp,

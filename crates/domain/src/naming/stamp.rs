@@ -53,7 +53,7 @@ impl StampClock {
     }
 }
 
-/// The two clocks of a registry.
+/// The two logical clocks of a registry: one for instance lists and one for client operations.
 #[derive(Clone, Debug)]
 pub struct Clocks {
     /// Stamps of services, which readers and subscribers receive.
@@ -62,7 +62,7 @@ pub struct Clocks {
     pub records: StampClock,
 }
 
-/// Starts both clocks at the same time.
+/// Starts the list clock and the operation clock at the same time.
 impl From<StampClock> for Clocks {
     fn from(clock: StampClock) -> Clocks {
         Clocks {
@@ -73,7 +73,7 @@ impl From<StampClock> for Clocks {
 }
 
 impl Clocks {
-    /// Returns the current time of both clocks.
+    /// Returns the current time of the list clock and the operation clock.
     pub fn now(&self, now_ms: u64) -> LogicalTimes {
         LogicalTimes {
             lists: self.lists.now(now_ms),
@@ -81,19 +81,21 @@ impl Clocks {
         }
     }
 
-    /// Advances both clocks to a peer's times, so that no lower stamp is allocated afterwards.
+    /// Advances the list clock and the operation clock to a peer's times, so that no lower stamp is allocated
+    /// afterwards.
     pub fn observe(&mut self, now_ms: u64, heard: LogicalTimes) {
         self.lists.observe(now_ms, heard.lists);
         self.records.observe(now_ms, heard.records);
     }
 }
 
-/// The readings of the two logical clocks of a registry.
+/// The readings of a registry's list clock and operation clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogicalTimes {
-    /// See [`Clocks::lists`].
+    /// Time of the clock for instance lists; see [`Clocks::lists`].
     pub lists: Stamp,
-    /// See [`Clocks::records`]. 0 if the sender runs a version with a single clock.
+    /// Time of the clock for client operations; see [`Clocks::records`]. 0 if the sender runs a version with a single
+    /// clock.
     pub records: Stamp,
 }
 

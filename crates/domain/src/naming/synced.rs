@@ -35,8 +35,8 @@ impl LocalInstances {
     }
 }
 
-/// Combines a client's instance with a copy at the same endpoint. An instance that is offline in the remote registry
-/// stays offline when its application migrates to this cluster.
+/// Combines a client's instance with the instance synced from the remote registry at the same endpoint. An instance
+/// that is offline in the remote registry stays offline when its application migrates to this cluster.
 pub(crate) fn merged_with_copy(registered: &Arc<Instance>, copy: Option<&StoredInstance>) -> Arc<Instance> {
     match copy.map(|copy| &copy.instance).filter(|copy| copy.is_offline()) {
         None => Arc::clone(registered),
@@ -49,8 +49,8 @@ pub(crate) fn merged_with_copy(registered: &Arc<Instance>, copy: Option<&StoredI
 }
 
 impl Registry {
-    /// Sets the copy of an instance; `None` removes it. If a client has registered the instance locally, readers see
-    /// the client's data, as adjusted by `merged_with_copy`.
+    /// Sets an instance synced from the remote registry; `None` removes it. If a client has registered the instance
+    /// locally, readers see the client's data, as adjusted by `merged_with_copy`.
     pub fn set_copy(
         &mut self,
         now_ms: u64,

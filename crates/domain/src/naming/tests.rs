@@ -273,7 +273,7 @@ fn withdrawal_affects_own_connection_and_probes_others() {
     registry.deregister_grpc(10, &"new".into(), &service("s"), &at(1));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
     assert_eq!(hidden_connections(&mut registry), ["old"]);
-    // The connection has already withdrawn its only instance, so nothing changes.
+    // The connection has already deregistered its only instance, so nothing changes.
     registry.deregister_grpc(11, &"new".into(), &service("s"), &at(2));
     registry.deregister_grpc(11, &"old".into(), &service("s"), &at(1));
     assert_eq!(

@@ -33,16 +33,16 @@ impl Filter {
 /// The instances of a service that match a reader's filter.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
-    /// Called `lastRefTime` in Nacos.
+    /// Logical timestamp of the instance list, called `lastRefTime` in Nacos.
     pub stamp: Stamp,
-    /// Sorted by endpoint.
+    /// The instances, sorted by endpoint.
     pub hosts: Vec<(Endpoint, InstanceView)>,
     /// True if the protection threshold was reached and all instances are therefore shown as healthy.
     pub reach_protection: bool,
 }
 
 impl Service {
-    /// See [`ServiceSnapshot::view`].
+    /// Applies the filter of a reader; see [`ServiceSnapshot::view`].
     pub(super) fn view(&self, filter: &Filter) -> View {
         let seen = self.instances();
         let taken = seen.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
@@ -70,7 +70,7 @@ impl Service {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceSnapshot {
     stamp: Stamp,
-    /// Sorted by endpoint.
+    /// The instances, sorted by endpoint.
     hosts: Vec<(Endpoint, InstanceView)>,
     threshold: f64,
 }

@@ -20,7 +20,7 @@ use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, cost};
 
 /// Minimum quota, in cost per second.
 pub(super) const QUOTA_MIN: f64 = 500.0;
-/// Burst allowance of a quota: this much time's worth of requests may pass without delay.
+/// Burst allowance of a quota: the requests allowed for this duration may pass without delay.
 const BURST: Duration = Duration::from_millis(250);
 /// Time for which a node must be overloaded before it is under pressure.
 const PRESSURE_BEGINS_AFTER: Duration = Duration::from_millis(100);
@@ -55,7 +55,7 @@ pub(super) struct FairShareThrottle {
     pressed: Option<Duration>,
     /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
     share: Option<f64>,
-    /// Empty without pressure.
+    /// Usage of each client. Empty while the node is not under pressure.
     accounts: HashMap<Client, Account>,
     /// Length of the accounting period in seconds, decayed like the costs.
     seconds: f64,
@@ -67,7 +67,7 @@ struct Account {
     /// Cost of the client's requests. It decays to 1/e in one second.
     used: f64,
     pace: GcraLimiter,
-    /// A second, and the number of administrator requests in that second.
+    /// The current one-second window, and the number of administrator requests in it.
     privileged: (u64, u32),
 }
 

@@ -21,11 +21,11 @@ pub struct Limit {
     pub address: String,
     /// Name of a user or of an API token; empty for all.
     pub user: String,
-    /// Requests per second.
+    /// Maximum number of requests per second.
     pub requests: Option<u32>,
-    /// Writes per second.
+    /// Maximum number of writes per second.
     pub writes: Option<u32>,
-    /// Open connections.
+    /// Maximum number of open connections.
     pub connections: Option<u32>,
     /// Whether violations are only counted, not rejected.
     pub observes: bool,
@@ -92,7 +92,7 @@ impl Limit {
 }
 
 impl fmt::Display for Limit {
-    /// As in the audit log, for example `address=10.0.7.0/24 requests=200 observe`.
+    /// Formats the limit as in the audit log, for example `address=10.0.7.0/24 requests=200 observe`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let figure = |figure: Option<u32>| figure.map(|figure| figure.to_string()).unwrap_or_default();
         let parts = [

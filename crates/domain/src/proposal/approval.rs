@@ -119,7 +119,8 @@ impl Proposal {
         })
     }
 
-    /// `is_recent` returns whether the roles from an external login are still valid.
+    /// Returns whether a user may publish the proposal. `is_recent` returns whether the roles from an external login
+    /// are still valid.
     fn is_permitted(&self, name: &str, people: ApprovalContext<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
         let directory = people.directory;
         let is_old = |user: &User| {

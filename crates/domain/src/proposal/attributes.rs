@@ -91,7 +91,7 @@ fn rule_of(publish: &Publish) -> Option<&GrayRule> {
 }
 
 pub(super) fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
-    // Without `..`, so that a new attribute cannot be forgotten.
+    // The pattern has no `..`, so that a new attribute cannot be forgotten.
     let Attributes {
         kind,
         app_name,

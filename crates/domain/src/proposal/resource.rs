@@ -85,7 +85,7 @@ impl ResourceView {
         other: Option<&Resource>,
         content: impl Fn(&str) -> Result<Option<Bytes>, E>,
     ) -> Result<ResourceView, E> {
-        // Without `..`, so that a new field cannot be forgotten.
+        // The pattern has no `..`, so that a new field cannot be forgotten.
         let Resource {
             revision: _,
             description,

@@ -36,7 +36,7 @@ pub const AI_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(1).1;
 /// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
 const MACHINE_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
 
-/// Maximum number of names in a list of an [`RulesPreview`].
+/// Maximum number of names in each list of a [`RulesPreview`].
 const NAMES_MAX: usize = 100;
 
 /// An approval rule of a namespace.
@@ -65,9 +65,9 @@ pub struct Rule {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RulesPreview {
-    /// For each rule, the first users who could approve everything that it covers.
+    /// For each rule, the first N users who could approve all changes that the rule covers.
     pub approvers: Vec<Vec<String>>,
-    /// The first administrators. They approve changes that relax the rules.
+    /// The first N administrators. They approve changes that relax the rules.
     pub administrators: Vec<String>,
     /// Groups that no rule covers, because a rule must name them explicitly.
     pub left_open: Vec<&'static str>,

@@ -50,13 +50,13 @@ pub(super) const DAY_MS: i64 = 86_400_000;
 
 pub(super) use crate::config::POSITION_BITS;
 
-/// Result of applying a range.
+/// Result of applying a range of log entries.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[must_use]
 pub struct AppliedRange {
-    /// One for each command, in log order. Entries without a command have none.
+    /// The result of each command, in log order. Entries without a command have none.
     pub applied: Vec<Applied>,
-    /// In log order. Readers can already see the changes that the events report.
+    /// The events in log order. Readers can already see the changes that the events report.
     pub events: Vec<Event>,
 }
 
@@ -126,7 +126,7 @@ pub enum ApplyError {
     Stopped,
 }
 
-/// Changes made by the current range that are neither stored nor visible to readers yet.
+/// Changes made by the current range of log entries that are neither stored nor visible to readers yet.
 struct PendingChanges {
     /// Used to look up earlier rows that are not kept in memory.
     tables: Tables,
@@ -142,13 +142,13 @@ struct PendingChanges {
     followed: Option<Option<Arc<SyncTask>>>,
     documents: Option<Documents>,
     naming: naming::RowCache,
-    /// Digest of the state with all changes of the range so far.
+    /// Digest of the state, including all changes made so far by the current range of log entries.
     digest: Digest,
     /// Whether proposals or approval rules have changed.
     has_proposed: bool,
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
-    /// One for each entry of the range.
+    /// The state digest after each log entry of the range.
     points: Vec<DigestPoint>,
     done: AppliedRange,
 }
@@ -416,7 +416,7 @@ impl State {
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
-            // Executed by the caller, which knows the author.
+            // Proposal commands are executed by the caller, which knows the author.
             Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
                 let change = |all: &mut Namespaces| all.create(&wanted, index.0).map(drop);
@@ -507,7 +507,7 @@ impl State {
         Ok(())
     }
 
-    /// Returns whether there was anything to remove.
+    /// Removes a config version. Returns whether there was anything to remove.
     fn remove(
         &mut self,
         pending: &mut PendingChanges,
@@ -571,7 +571,8 @@ impl State {
         self.audit.append(&mut pending.batch, record);
     }
 
-    /// Returns the current stable and gray versions of a config, including changes made by this range.
+    /// Returns the current stable and gray versions of a config, including changes made by the log entries being
+    /// applied.
     fn current(&self, pending: &PendingChanges, key: &ConfigKey) -> StoredConfigVersions {
         let formal = pending
             .configs
@@ -650,8 +651,8 @@ impl State {
         Ok(())
     }
 
-    /// Returns the head of a config's history, including changes made by this range. `formal` is the current stable
-    /// version of the config.
+    /// Returns the head of a config's history, including changes made by the log entries being applied. `formal` is the
+    /// current stable version of the config.
     fn head(
         &self,
         pending: &PendingChanges,
@@ -812,7 +813,7 @@ impl State {
             let formal = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {
-                // A gray version changed or the history was trimmed, so only the history mark of the stable version
+                // A gray version changed or the history was trimmed, so only the history position of the stable version
                 // changes.
                 configs.entry(key.clone()).or_insert(Some(entry)).as_mut()
             } else {

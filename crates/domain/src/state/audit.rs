@@ -321,7 +321,7 @@ pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
     Some(format!("{} ({limit})", name.strip_prefix(document::LIMIT)?))
 }
 
-/// Describes an operator's change to instances, such as `taken out`.
+/// Describes an operator's change to instances, such as taking them offline.
 fn describe_patch(patch: &OverridePatch) -> String {
     let OverridePatch {
         weight,

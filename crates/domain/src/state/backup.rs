@@ -29,7 +29,7 @@ use crate::state::Feature;
 pub struct BackupScope {
     /// Users, their permissions, API tokens and the audit log.
     pub users: bool,
-    /// Everything that [`has_secret`] detects. Ignored unless `users` is set.
+    /// Whether the backup includes all secrets that [`has_secret`] detects. Ignored unless `users` is set.
     pub secrets: bool,
 }
 
@@ -149,7 +149,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
         (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::without_password(row)?),
         (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
         (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
-        // The other tables of these kinds.
+        // The other tables of these kinds contain no secrets.
         (
             SecretPart::Part(_),
             proposal::CREDENTIAL_INDEXES

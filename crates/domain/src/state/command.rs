@@ -49,7 +49,7 @@ pub const REMOVE_BATCH_MAX: usize = 4_096;
 /// Maximum number of instances, services or check results in one naming command. Each is read from the tables while
 /// applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
-/// Maximum number of leases, waits and offers that one command can end.
+/// Maximum number of lock leases, waits and offers that one command can expire.
 pub const LOCK_ENDS_MAX: usize = 1_024;
 /// Maximum number of imported history entries in one publish.
 pub const IMPORTED_HISTORY_MAX: usize = 1_000;
@@ -72,8 +72,8 @@ pub enum Command {
     ConfigRemove(Removal),
     /// Removes the stable versions of several configs that were selected from a listing.
     ConfigRemoveBatch {
-        /// At most [`REMOVE_BATCH_MAX`]. A config with a different ID was deleted and recreated after the listing, and
-        /// is kept.
+        /// The configs to remove, at most [`REMOVE_BATCH_MAX`]. A config with a different ID was deleted and recreated
+        /// after the listing, and is kept.
         configs: Vec<(ConfigKey, ConfigId)>,
         /// Author, time, address and reason.
         authorship: Authorship,

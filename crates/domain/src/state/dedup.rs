@@ -41,7 +41,8 @@ pub(super) enum DedupResult {
     Fresh,
     /// Already applied with this outcome; must not be applied again.
     Repeated(Outcome),
-    /// Must not be applied, and it is not known whether an earlier copy was: [`Outcome::Unknown`].
+    /// The operation must not be applied, and it is not known whether an earlier attempt was applied:
+    /// [`Outcome::Unknown`].
     Unknown,
 }
 
@@ -59,7 +60,7 @@ pub(super) struct Session {
     pub(super) incarnation: Incarnation,
     pub(super) boot: Boot,
     /// The node was removed, so no operation of this session is applied any more. The closed session is kept: otherwise
-    /// a late copy of its `OpenSession` command could open it again.
+    /// a late duplicate of its `OpenSession` command could open it again.
     pub(super) closed: bool,
     /// Operations below this counter are never applied. At least 1, because counter 0 names the session itself.
     pub(super) low_watermark: u64,
@@ -97,7 +98,7 @@ impl Sessions {
     /// or older `OpenSession` changes nothing.
     ///
     /// `members` is the current membership. A node that is not a member with this incarnation cannot open a session:
-    /// otherwise a late copy would give a removed node a session again.
+    /// otherwise a late duplicate of the command would give a removed node a session again.
     pub(super) fn open(&mut self, operation: OperationId, members: Option<&Configuration>) {
         let OperationId {
             node,

@@ -3,7 +3,7 @@
 //! The digest is the wrapping 128-bit sum of the hashes of all included rows. A change subtracts the hash of the old
 //! row and adds that of the new one, so a write costs two short hashes regardless of the size of the state. The digest
 //! depends neither on the order of rows nor on how the log was split into ranges. After startup or a snapshot
-//! installation, it is computed from all rows ([`super::Loaded`]).
+//! installation, it is computed from all rows (`LoadedState`).
 //!
 //! | Included data | Hashed fields |
 //! |---|---|
@@ -12,8 +12,8 @@
 //! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, access settings; locks | the stored row |
 //!
 //! The digest excludes history rows, the other attributes and the author of a config, and the outcomes of operations.
-//! It is always compared together with the checksum of the last applied entry ([`super::Point`]). That checksum depends
-//! on all earlier entries, so diverging *logs* are detected even if the digests are equal.
+//! It is always compared together with the checksum of the last applied entry (`DigestPoint`). That checksum depends on
+//! all earlier entries, so diverging *logs* are detected even if the digests are equal.
 //!
 //! IMPORTANT: nodes of different versions compare these values. Increment [`DIGEST_VERSION`] when you change what is hashed
 //! or how; otherwise the fixed-workload test in `tests/digest.rs` fails.

@@ -53,12 +53,12 @@ pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHe
     })
 }
 
-/// A history head that was changed by the current range.
+/// A history head that was changed by the log entries being applied.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HeadChange {
     /// The changed head.
     pub(super) now: HistoryHead,
-    /// Whether the history belonged to a key without a stable version before the range.
+    /// Whether the history belonged to a key without a stable version before the current log entries were applied.
     was_orphan: bool,
 }
 
@@ -90,7 +90,7 @@ impl OrphanedHistories {
         !self.hashes.is_empty() && self.hashes.contains(&self.hasher.hash_one(key))
     }
 
-    /// Updates the set after a range has changed a history.
+    /// Updates the set after applied log entries have changed a history.
     pub(super) fn update_for_change(&mut self, key: &ConfigKey, change: &HeadChange, has_formal: bool) {
         let is_orphan = !has_formal && !change.now.is_empty();
         if is_orphan == change.was_orphan {

@@ -12,7 +12,7 @@ use crate::{access, follow, lock, namespace, naming};
 #[must_use]
 pub enum Outcome {
     /// It is not known whether the operation was applied: it is below the watermark of its session, or the session is
-    /// closed or was never opened. *This* copy was not applied.
+    /// closed or was never opened. *This* attempt was not applied.
     Unknown,
     /// The session was opened, or was already open.
     SessionOpened,
@@ -202,7 +202,7 @@ impl Outcome {
     }
 }
 
-// IMPORTANT: stored as positions in this list. Only append to it.
+// IMPORTANT: errors are stored as their positions in this list. Only append to it.
 const GRAY_ERRORS: [GrayError; 4] = [
     GrayError::TooMany,
     GrayError::RuleFormat,

@@ -59,7 +59,7 @@ pub struct Reader {
     rules: ArcSwap<Rules>,
     /// Authors and times of all proposals.
     ledger: ArcSwap<ProposalIndex>,
-    /// Locked for a few microseconds at a time.
+    /// Recent state digests. The mutex is held for a few microseconds at a time.
     trail: Mutex<DigestHistory>,
 }
 
@@ -178,7 +178,8 @@ impl Reader {
         self.view.load().store.search(query, visible, page)
     }
 
-    /// See [`Store::try_for_each`].
+    /// Calls `found` for each visible config that matches the query, until it returns an error; see
+    /// [`Store::try_for_each`].
     ///
     /// # Errors
     /// The first error of `found`.

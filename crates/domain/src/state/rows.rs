@@ -295,7 +295,7 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, Row
     let entry = Entry {
         key,
         id: ConfigId(row.id),
-        // Copied, because the slice returned by the database may keep a whole block of it in memory.
+        // The content is copied, because the slice returned by the database may keep a whole block in memory.
         content: Bytes::copy_from_slice(&row.content),
         md5,
         md5_hex: md5.hex(),

@@ -41,7 +41,7 @@ fn page(number: usize, size: usize) -> PageRequest {
     PageRequest::new(number, size).expect("a page")
 }
 
-/// Applies one command in a range of its own.
+/// Applies one command in a separate batch of log entries.
 fn run(node: &mut Node, log: &mut Log, command: Command) -> Outcome {
     let entry = log.command(command);
     let done = node.state_mut().apply(&[entry]).expect("applies");

@@ -2,8 +2,8 @@
 //!
 //! Two processes can claim to be the same node if its data directory was copied (a cloned machine, a test with a copy
 //! of the directory), or replaced by an older copy (a backup, a machine snapshot). Both violate the assumptions of raft
-//! and can lose committed data. Each start increments the boot number stored in the directory, and each process chooses
-//! a random number. With these, a called node distinguishes:
+//! and can lose committed data. Each start increments the boot number, a restart counter stored in the directory, and
+//! each process chooses a random number. With these, a called node distinguishes:
 //!
 //! | caller | previously known process | result |
 //! |---|---|---|
@@ -36,7 +36,7 @@ pub struct BootRecord {
     pub node: NodeId,
     /// Incarnation of the node.
     pub incarnation: Incarnation,
-    /// Boot number.
+    /// Boot number: a counter that is incremented on each start of the node.
     pub boot: Boot,
     /// Random number of the process; 0 for versions that do not send it.
     pub process: u64,
@@ -114,7 +114,8 @@ impl KnownBoots {
         self.0.changes.subscribe()
     }
 
-    /// Decides whether to accept a member that has authenticated on `visit`; see the table in the module documentation.
+    /// Decides whether to accept a member that has authenticated on the connection `visit`; see the table in the module
+    /// documentation.
     pub(super) async fn check_caller(
         &self,
         visit: &Arc<InboundConnection>,

@@ -125,7 +125,7 @@ pub struct CallRejection {
     pub sentence: String,
 }
 
-/// The machine-readable reason in a [`CallRefused`].
+/// The machine-readable reason in a `CallRejection`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallRejectionReason {
     /// This node is not the leader. Contains the leader, if known.

@@ -136,7 +136,7 @@ pub enum DialError {
     Handshake {
         /// The configured address.
         address: String,
-        /// The reason.
+        /// The reason why the handshake failed.
         source: HandshakeError,
     },
     /// The connection attempt timed out.

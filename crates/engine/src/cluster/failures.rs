@@ -20,7 +20,7 @@ struct RecentFailures {
 }
 
 impl<K: Eq + Hash> FailureLogLimiter<K> {
-    /// Creates an empty list.
+    /// Creates a limiter with no recorded failures.
     #[expect(clippy::new_without_default, reason = "one constructor is enough")]
     pub fn new() -> FailureLogLimiter<K> {
         FailureLogLimiter(Mutex::new(HashMap::new()))

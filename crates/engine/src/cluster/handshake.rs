@@ -1,4 +1,4 @@
-//! The handshake logic, without any I/O: frames in, frames out. [`super::door`] and [`super::dial`] transfer the
+//! The handshake logic, without any I/O: frames in, frames out. The modules `server` and [`super::dial`] transfer the
 //! frames. The called node is the server.
 //!
 //! ```text

@@ -19,7 +19,7 @@ pub struct Identity {
     pub node_id: NodeId,
     /// Distinguishes successive members with the same ID: a node that has lost its data gets a new incarnation.
     pub incarnation: Incarnation,
-    /// Boot number within this incarnation; 0 before the first start.
+    /// Boot number (restart counter) within this incarnation; 0 before the first start.
     pub boot: Boot,
     /// Highest feature level of the replicated state that the node's binary supports.
     pub feature_level: u32,
@@ -104,7 +104,7 @@ impl LocalIdentity {
 pub(super) struct Hello {
     /// Protocol version of the caller.
     pub(super) version: u32,
-    /// `None` for a kind that this version does not know.
+    /// Kind of caller; `None` for a kind that this version does not know.
     pub(super) kind: Option<CallerKind>,
     /// Whether the caller's nonce has the right length. Only the proof depends on its bytes.
     pub(super) has_nonce: bool,
@@ -152,7 +152,7 @@ impl Hello {
         }
     }
 
-    /// `None` if no version would send such a message.
+    /// Decodes a hello. Returns `None` if the message is invalid in every protocol version.
     pub(super) fn from_proto(hello: pb::Hello) -> Option<Hello> {
         Some(Hello {
             version: hello.version,

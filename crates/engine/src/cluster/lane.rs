@@ -70,7 +70,7 @@ impl MessageClass {
     }
 }
 
-/// State of a lane that is shared with other tasks.
+/// Shared state of a lane: the queue and the connection for one class of messages to one peer.
 #[derive(Debug)]
 pub(super) struct Lane {
     pub(super) class: MessageClass,
@@ -99,7 +99,7 @@ enum LaneEndReason {
     Broken(StreamError),
     /// The peer does not respond to pings.
     Silent,
-    /// The peer has a new address, or another lane found it unresponsive.
+    /// The peer has a new address, or another connection to it found it unresponsive.
     Renew,
 }
 
@@ -352,7 +352,7 @@ impl Lane {
     }
 
     fn log_failure(&self, peer: &Peer, error: &DialError) {
-        // Only one lane logs, since the others fail for the same reason.
+        // Only one of the connections (lanes) to a peer logs the failure, since the others fail for the same reason.
         if self.class == MessageClass::Bulk || (self.class == MessageClass::Log && !peer.is_guest()) {
             return;
         }
@@ -360,7 +360,7 @@ impl Lane {
     }
 }
 
-/// See [`Peer::watch_reconnects`].
+/// Signals that the connections to a peer should be re-established. See [`Peer::watch_reconnects`].
 pub(super) type ReconnectSignal = tokio::sync::watch::Receiver<u64>;
 
 /// Pings the peer periodically. Completes when a ping gets no response within `within`.

@@ -22,17 +22,18 @@ pub(super) const ADDRESS_BYTES_MAX: usize = 512;
 pub const FRAME_BYTES_MAX: usize = 16 * MIB;
 /// Maximum total size of the forwarded proposals in one message. Larger batches are split into several messages.
 pub(super) const FORWARD_BYTES_MAX: usize = 4 * MIB;
-/// Bytes that a lane takes from its queue and sends at a time. A single larger message is sent alone.
+/// Number of bytes that a lane (a connection for one message class) takes from its queue and sends at a time. A single
+/// larger message is sent alone.
 pub(super) const CHUNK_BYTES: usize = 128 * KIB;
 /// Messages taken from a queue at a time, so that its lock is held only briefly.
 pub(super) const CHUNK_MESSAGES: usize = 4096;
 
-/// Maximum size of the control lane's queue for one peer. When a lane's queue is full, the message is dropped and the
-/// core is notified.
+/// Maximum size of the queue of control messages (heartbeats, votes) for one peer. When a queue is full, the message is
+/// dropped and the raft core is notified.
 pub(super) const CONTROL_QUEUE_BYTES: usize = 8 * MIB;
-/// Maximum size of the log lane's queue: twice the core's append window (`inflight_bytes_max`).
+/// Maximum size of the queue of log messages for one peer: twice the raft core's append window (`inflight_bytes_max`).
 pub(super) const LOG_QUEUE_BYTES: usize = 64 * MIB;
-/// Maximum size of the bulk lane's queue: several times the core's window of snapshot chunks.
+/// Maximum size of the queue of snapshot chunks for one peer: several times the raft core's window of snapshot chunks.
 pub(super) const BULK_QUEUE_BYTES: usize = 16 * MIB;
 
 /// Maximum size of a link frame. The sender rejects a larger frame; a receiver closes the link.
@@ -62,19 +63,20 @@ pub(super) const BACKOFF_MAX: Duration = Duration::from_millis(900);
 /// Minimum time between two reports of lost messages to the core while a peer is unreachable.
 pub(super) const LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Ping interval on each control lane. Pings detect a peer that disappeared without closing its connections.
+/// Ping interval on each connection for control messages (heartbeats, votes). Pings detect a peer that disappeared
+/// without closing its connections.
 pub(super) const PING_INTERVAL: Duration = Duration::from_millis(500);
-/// Ping interval on links. The control lane of the same peer usually detects a failure first.
+/// Ping interval on links. The control connection to the same peer usually detects a failure first.
 pub(super) const LINK_PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Ping timeout, after which all connections to the peer are re-established. Otherwise they would wait for TCP to
 /// retransmit after a partition heals, which can take minutes.
 pub(super) const PING_TIMEOUT: Duration = Duration::from_millis(2_000);
-/// Ping timeout on a Distro link, where the response may be queued behind a full window of data. The peer's control
-/// lane usually detects a failure earlier.
+/// Ping timeout on a Distro link, where the response may be queued behind a full window of data. The control connection
+/// to the peer usually detects a failure earlier.
 pub(super) const DISTRO_PING_TIMEOUT: Duration = Duration::from_millis(5_000);
 /// A connection fails when sent data remains unacknowledged for this long (TCP_USER_TIMEOUT).
 pub(super) const UNACKED_DATA_TIMEOUT: Duration = Duration::from_secs(3);
-/// Idle timeout of an on-demand lane.
+/// Idle timeout of a peer connection that is opened on demand.
 pub(super) const LANE_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time during which queued messages are still sent to a member that has left the cluster.
 pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -82,8 +84,8 @@ pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of callers outside the known membership that get responses. Above it, the least recently seen one is
 /// evicted.
 pub(super) const GUESTS_MAX: usize = 64;
-/// Maximum number of remembered boots, including those of removed nodes. Above it, the least recently seen one is
-/// evicted.
+/// Maximum number of remembered boot records (the latest process of each node), including those of removed nodes. Above
+/// it, the least recently seen one is evicted.
 pub(super) const KNOWN_BOOTS_MAX: usize = 1024;
 /// Maximum number of sources whose failures are logged separately, each once per minute. All other sources share one
 /// line.

@@ -1,4 +1,5 @@
-//! A remote node to which this node sends messages: its address, lanes and state.
+//! A remote node to which this node sends messages: its address, its state and its lanes (one connection per message
+//! class).
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -23,8 +24,8 @@ pub(super) struct Peer {
     id: NodeId,
     incarnation: Incarnation,
     credentials: Credentials,
-    /// A guest is a caller that is not (yet) in the known membership. It gets responses while it is connected to this
-    /// node.
+    /// Whether the peer is a caller that is not (yet) in the known membership. Such a non-member gets responses while
+    /// it is connected to this node.
     guest: bool,
     address: Mutex<String>,
     /// Incremented when all connections to this peer must be re-established.
@@ -72,11 +73,11 @@ pub struct PeerView {
     pub clear_text: Option<String>,
     /// Whether the peer authenticates with a cluster token that is being rotated out.
     pub has_old_token: bool,
-    /// Lanes of the peer.
+    /// State of the lanes to the peer: one connection per message class.
     pub lanes: Vec<LaneView>,
 }
 
-/// State of a lane. The counters start when the peer becomes known.
+/// State of a lane (the connection for one message class). The counters start when the peer becomes known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaneView {
     /// Class of the lane's messages.
@@ -106,7 +107,7 @@ pub(super) struct PeerParts {
 }
 
 impl Peer {
-    /// Starts the lanes of a peer. They stop on `shutdown` or [`Peer::leave`].
+    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or [`Peer::leave`].
     pub(super) fn start(parts: PeerParts, shutdown: &Shutdown) -> Arc<Peer> {
         let PeerParts {
             id,
@@ -146,7 +147,7 @@ impl Peer {
         peer
     }
 
-    /// Adds a message to the queue of its lane, or drops it.
+    /// Adds a message to the queue for its class, or drops it.
     pub(super) fn push(&self, message: Message, weight: usize) {
         let class = MessageClass::of(&message);
         for lane in &self.lanes {
@@ -214,7 +215,7 @@ impl Peer {
         self.renewals.send_modify(|renewals| *renewals += 1);
     }
 
-    /// Signals that the peer has connected to this node, so that lanes in backoff retry immediately.
+    /// Signals that the peer has connected to this node, so that outgoing connections in backoff retry immediately.
     pub(super) fn notify_inbound_connection(&self) {
         self.calls.send_modify(|calls| *calls += 1);
     }
@@ -245,14 +246,14 @@ impl Peer {
         self.renewals.subscribe()
     }
 
-    /// Whether the control lane is connected, so that heartbeats reach the peer.
+    /// Whether the connection for control messages is established, so that heartbeats reach the peer.
     pub(super) fn is_up(&self) -> bool {
         self.lanes.iter().any(|lane| {
             lane.class == MessageClass::Control && lane.connected.load(std::sync::atomic::Ordering::Acquire)
         })
     }
 
-    /// Marks the node as no longer a member. The lanes stop after sending their queued messages.
+    /// Marks the node as no longer a member. The connections to it close after sending their queued messages.
     pub(super) fn leave(&self) {
         self.leaving.cancel();
     }

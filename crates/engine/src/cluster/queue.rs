@@ -1,4 +1,4 @@
-//! Bounded message queue for one lane. Writers never block.
+//! Bounded queue for one class of messages to one peer. Writers never block.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -92,7 +92,7 @@ impl Queue {
     /// Completes when a message was dropped since the last call.
     ///
     /// # Cancel safety
-    /// Same as [`Queue::filled`].
+    /// Cancel safe. For a single reader only.
     pub(super) async fn wait_for_loss(&self) {
         self.lost.notified().await;
     }

@@ -90,7 +90,7 @@ pub enum HandshakeRejection {
         theirs: Option<ClusterId>,
         /// The called node.
         node: NodeId,
-        /// The address at which it accepts joining nodes.
+        /// The address at which the called node accepts joining nodes.
         address: String,
     },
     /// A different node responds at that address.
@@ -200,7 +200,7 @@ impl HandshakeRejection {
         }
     }
 
-    /// Inverse of [`Refused::unauthenticated_code`].
+    /// Inverse of `HandshakeRejection::unauthenticated_code`.
     pub(super) fn from_unauthenticated_code(number: u8) -> HandshakeRejection {
         match number {
             1 => HandshakeRejection::LoopbackOnly,

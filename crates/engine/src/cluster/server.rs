@@ -273,7 +273,7 @@ impl InboundConnection {
         }
     }
 
-    /// True on the first call only.
+    /// Marks the handshake as started. Returns true on the first call only.
     fn try_begin_handshake(&self) -> bool {
         !self.used.swap(true, Ordering::AcqRel)
     }
@@ -573,7 +573,7 @@ fn is_from(peer: &PeerIdentity, message: &raft::Message) -> bool {
         && sender.boot == identity.boot
 }
 
-/// The reason to write to this node's log. The caller gets the message of [`Refused`].
+/// The reason to write to this node's log. The caller gets the message of the `HandshakeRejection`.
 fn rejection_log_reason(refused: &HandshakeRejection) -> &'static str {
     match refused {
         HandshakeRejection::TokenUnset => {

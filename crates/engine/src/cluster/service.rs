@@ -15,9 +15,9 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// Handles incoming peer traffic. Except for [`PeerService::call`], the methods must not block: they are called by the
 /// tasks that read the connections.
 pub trait PeerService: Send + Sync + 'static {
-    /// Receives messages from a member, in the order in which it sent them on one lane. The sender has been verified to
-    /// be the member that authenticated on this connection. Messages that cannot be accepted may be dropped, because
-    /// raft resends them.
+    /// Receives messages from a member, in the order in which it sent them on one connection. The sender has been
+    /// verified to be the member that authenticated on this connection. Messages that cannot be accepted may be
+    /// dropped, because raft resends them.
     fn raft(&self, from: &PeerIdentity, messages: Vec<Message>);
 
     /// Handles a call. The caller is already authorized to make it.
@@ -26,8 +26,8 @@ pub trait PeerService: Send + Sync + 'static {
     /// Called when a message to this member may have been lost, or its connection failed.
     fn unreachable(&self, peer: NodeId);
 
-    /// Called when a member has authenticated, either on its connection to this node or on the control lane to it.
-    /// `peer` contains its current boot number, feature level and address.
+    /// Called when a member has authenticated, either on its connection to this node or on this node's control
+    /// connection to it. `peer` contains its current boot number (restart counter), feature level and address.
     fn on_peer_authenticated(&self, peer: &PeerIdentity) {
         let _ = peer;
     }

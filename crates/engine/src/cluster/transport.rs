@@ -1,4 +1,5 @@
-//! Sending messages to other nodes: one [`Transport`] per node, three lanes per member.
+//! Sending messages to other nodes: one [`Transport`] per node, and three lanes (one connection per message class) per
+//! member.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -53,7 +54,7 @@ struct Routes {
 #[derive(Clone)]
 struct Guest {
     peer: Arc<Peer>,
-    /// Number of the guest's connections to this node.
+    /// Number of connections from this non-member node.
     visits: usize,
     seen: Instant,
 }
@@ -66,7 +67,7 @@ impl std::fmt::Debug for Transport {
 
 impl Transport {
     /// Creates a transport without members, see [`Transport::set_members`]. `credentials` must be those of this node as
-    /// a member ([`super::Kind::Member`]) of its cluster.
+    /// a member (`CallerKind::Member`) of its cluster.
     pub fn new(credentials: Credentials, service: Arc<dyn PeerService>, shutdown: Shutdown) -> Transport {
         Transport(Arc::new(TransportState {
             credentials,
@@ -80,7 +81,7 @@ impl Transport {
     }
 
     /// Queues a message without blocking. If it cannot be accepted it is dropped, and [`PeerService::unreachable`] is
-    /// called soon after. Order is preserved within a lane.
+    /// called soon after. Order is preserved within a message class.
     pub fn send(&self, to: NodeId, message: Message) {
         let routes = self.0.routes.load();
         let Some(peer) = routes.peer(to) else {
@@ -162,7 +163,7 @@ impl Transport {
         client.call(call, within).await
     }
 
-    /// State of all peers: members first, then guests, each ordered by ID.
+    /// State of all peers: members first, then connected non-members, each ordered by ID.
     pub fn peers(&self) -> Vec<PeerView> {
         let routes = self.0.routes.load();
         let guests = routes.guests.values().map(|guest| &guest.peer);
@@ -275,8 +276,9 @@ impl Transport {
 }
 
 impl Routes {
-    /// The member, or the guest with the same ID if the member is unreachable. After a node was removed and added
-    /// again, a lagging member only knows the earlier incarnation, but must be able to respond to the new one.
+    /// Returns the member or, if it is unreachable, the connected non-member with the same ID. After a node was removed
+    /// and added again, a lagging member only knows the earlier incarnation, but must be able to respond to the new
+    /// one.
     fn peer(&self, id: NodeId) -> Option<&Peer> {
         let guest = self.guests.get(&id).map(|guest| &*guest.peer);
         match self.members.get(&id) {

@@ -15,8 +15,8 @@ use super::node::{NodeEvent, panic_reason, send_event};
 use domain::model::OperationId;
 use domain::state::{self, ApplyError, State};
 
-/// Maximum number of queued ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least 64
-/// bytes each, so the queue cannot fill up.
+/// Maximum number of queued ranges of committed entries. The core hands out at most `unapplied_bytes_max` (32 MiB) of
+/// entries of at least 64 bytes each, so the queue cannot fill up.
 const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
 /// A task for the applier.
@@ -39,7 +39,7 @@ pub(super) struct Applier {
 pub(super) struct ApplierParts {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
-    /// Session of this boot. Only operations of this session have their writers on this node.
+    /// Session of this process. Only operations of this session have their writers on this node.
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
@@ -139,7 +139,7 @@ impl Worker {
         }
     }
 
-    /// Applies a range as one batch, together with the ranges that were queued meanwhile.
+    /// Applies a range of committed entries as one batch, together with the ranges that were queued meanwhile.
     fn apply(
         &mut self,
         mut entries: Vec<Entry>,
@@ -343,5 +343,5 @@ const COMPACTION_CHECKS: usize = 8;
 /// Interval at which a full volume is polled for the free space that a snapshot install needs.
 const FREE_SPACE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Number of entries after which no more ranges are added to a batch.
+/// Number of entries after which no more committed ranges are added to an apply batch.
 const APPLY_ENTRIES_MAX: usize = 4_096;

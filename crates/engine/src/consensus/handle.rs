@@ -96,13 +96,13 @@ pub(crate) struct Shared {
     pub(crate) pending: Arc<PendingOperations>,
     /// ID of the newest reader. The first one follows [`super::pending::first_id`].
     pub(crate) reads: AtomicU64,
-    /// Session of this boot, from which operation IDs are derived.
+    /// Session of this process, from which operation IDs are derived.
     pub(crate) session: OperationId,
     pub(crate) status: watch::Receiver<Arc<NodeStatus>>,
     /// Highest index that the local state has applied.
     pub(crate) applied: watch::Receiver<Index>,
-    /// True once the session of this boot is applied. Nothing else may be proposed until then, because the state would
-    /// not accept its operation ID.
+    /// True once the session of this process is applied. Nothing else may be proposed until then, because the state
+    /// would not accept its operation ID.
     pub(crate) session_open: watch::Receiver<bool>,
     pub(crate) gauges: QueueGauges,
 }

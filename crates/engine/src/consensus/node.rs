@@ -85,7 +85,7 @@ pub(super) enum NodeEvent {
 pub struct NodeParts {
     /// Settings of the core.
     pub config: raft::Config,
-    /// ID, incarnation and boot of this node.
+    /// ID, incarnation and boot number (restart counter) of this node.
     pub identity: Identity,
     /// The core's state as recovered from disk.
     pub recovered: raft::Recovered,
@@ -838,7 +838,7 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
     }
 }
 
-/// Opens the session of this boot. The state rejects other operations of this boot until the session is applied.
+/// Opens the session of this process. The state rejects other operations of this process until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
     /// Number of rejections after which they are logged; this takes at least 10 s.
     const REJECTIONS_BEFORE_LOGGING: u64 = 100;

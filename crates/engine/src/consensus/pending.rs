@@ -89,9 +89,9 @@ const FORWARD_LOST_TICKS: u64 = 50;
 const NUMBER_BITS: u32 = 44;
 const BOOT_BITS: u32 = 19;
 
-/// Base value for the attempt and reader IDs of this boot, so that a late response meant for another boot matches none
-/// of them. Boots of one incarnation differ in the upper bits. A new incarnation counts its boots from 1 again, so the
-/// lower bits start at a number derived from the incarnation.
+/// Base value for the attempt and reader IDs of this process, so that a late response meant for an earlier process
+/// matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits differs. A new
+/// incarnation counts its boots from 1 again, so the lower bits start at a number derived from the incarnation.
 pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
     let boot = boot.0 & ((1 << BOOT_BITS) - 1);
     // The upper bits of a product with an odd number depend on all bits of the incarnation. One bit stays free, so
@@ -373,7 +373,8 @@ mod tests {
     fn rejection_for_other_boot_is_ignored() {
         let (pending, ticket, mut outcome) = pending();
         let ready = pending.start(ticket, TERM, 0).unwrap();
-        // An earlier boot; then two other incarnations, whose boots are counted from 1 again.
+        // The cases: an earlier boot of this incarnation, then two other incarnations, whose boot numbers start from 1
+        // again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
             let other = PendingOperations::new(&identity_with(incarnation, boot));
             let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();

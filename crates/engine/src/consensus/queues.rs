@@ -119,7 +119,7 @@ pub struct QueueLengths {
     pub events: usize,
     /// Writes that the log writer has not finished.
     pub log: usize,
-    /// Ranges queued for the applier.
+    /// Ranges of committed entries queued for the applier.
     pub apply: usize,
     /// Queued reads of old entries and snapshot chunks.
     pub load: usize,

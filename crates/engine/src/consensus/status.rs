@@ -5,7 +5,7 @@ use raft::{Boot, Conflict, Identity, NodeId, RoleKind, Space, Status};
 /// Point-in-time status of the node, replaced on every role change and every tick.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// ID, incarnation and boot of this node.
+    /// ID, incarnation and boot number (restart counter) of this node.
     pub identity: Identity,
     /// Status of the raft core.
     pub raft: Status,
@@ -64,13 +64,15 @@ impl NodeStatus {
     }
 }
 
-/// Logs when the node becomes suspect or its data conflicts with the leader's, and when either is resolved.
+/// Logs when the node becomes suspect (it may have lost data) or its data conflicts with the leader's, and when either
+/// is resolved.
 pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
     log_suspicion(before.suspicion, now.suspicion);
     log_conflict(before.conflict, now.conflict);
 }
 
-/// A suspicion that exists at startup is not logged here: the code that opens the data directory has already logged it.
+/// Logs a change of the suspect state (possible data loss). A state that exists at startup is not logged here: the code
+/// that opens the data directory has already logged it.
 fn log_suspicion(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(

@@ -67,7 +67,7 @@ pub struct Request {
     pub id: u64,
     /// The sender's logical time when it received the operation.
     pub asked: Stamp,
-    /// The highest stamp that the sender knows for the instance.
+    /// The highest logical timestamp that the sender knows for the instance.
     pub above: Stamp,
     /// The operation.
     pub operation: InstanceOperation,

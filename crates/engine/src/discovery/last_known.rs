@@ -211,7 +211,7 @@ impl RecordFileWriter {
     }
 }
 
-/// The highest stamp that the previous run assigned to an operation; 0 if there are no saved records.
+/// The highest logical timestamp that the previous run assigned to an operation; 0 if there are no saved records.
 pub(super) fn newest_record_stamp(last_known: &SavedRecords) -> u64 {
     let deltas = last_known.iter().flat_map(|batch| &batch.deltas);
     let written = deltas.filter_map(|delta| delta.written.as_ref());

@@ -58,7 +58,7 @@ pub type DisconnectClients = Box<dyn Fn() + Send + Sync>;
 pub struct DiscoveryParts {
     /// ID of this node.
     pub node: u64,
-    /// The data directory. It contains the high-water mark of stamps.
+    /// The data directory. It contains the high-water mark of the logical timestamps.
     pub folder: PathBuf,
     /// Receives events.
     pub on_events: OnEvents,
@@ -234,8 +234,8 @@ impl Discovery {
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // Higher than that of every previous run, because the high-water mark was above all stamps that those runs
-            // assigned.
+            // This value is higher than that of every previous run, because the high-water mark was above all
+            // timestamps that those runs assigned.
             boot: floor,
         };
         let members = BTreeSet::new();
@@ -421,7 +421,8 @@ impl Discovery {
         now_ms.saturating_sub(self.ticked_ms.load(Ordering::Acquire))
     }
 
-    /// See [`crate::cluster::LinkService::is_late`].
+    /// Returns whether this process was suspended for too long for links of this kind. See
+    /// `LinkService::was_suspended`.
     pub(super) fn was_suspended_for(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
             LinkKind::Forward => millis(FORWARD_TIMEOUT),
@@ -430,8 +431,8 @@ impl Discovery {
         self.since_last_tick_ms(self.now_ms()) > bound_ms
     }
 
-    /// Returns the node that must execute an operation, this node's logical time, and the highest stamp that this node
-    /// knows for the instance.
+    /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
+    /// node knows for the instance.
     pub(super) fn route(&self, operation: &InstanceOperation) -> (u64, Stamp, Stamp) {
         let shared = self.lock();
         let registry = &shared.registry;
@@ -632,8 +633,8 @@ impl Discovery {
             links.reset(LinkKind::Distro);
         }
         self.ready.store(false, Ordering::Release);
-        // List stamps must continue above all stamps of this run, as after a restart. Operation stamps continue
-        // normally.
+        // The timestamps of instance lists must continue above all timestamps of this run, as after a restart. Those of
+        // operations continue normally.
         let times = shared.registry.logical_times(now_ms);
         let boot = times.lists.0;
         let me = Origin {

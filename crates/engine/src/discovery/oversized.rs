@@ -21,7 +21,7 @@ pub(super) struct OversizedServices(BTreeMap<ServiceKey, OversizedList>);
 struct OversizedList {
     /// Size of the list, in bytes.
     bytes: usize,
-    /// Stamp of the service state that the list reflects.
+    /// Logical timestamp of the service state that the list reflects.
     content: Stamp,
     /// Number of sweeps since the list was rendered.
     idle: u8,

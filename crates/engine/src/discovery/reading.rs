@@ -20,7 +20,7 @@ use domain::seeded::{self, Bug};
 const EMPTY_MS: u64 = 3_000;
 
 impl DiscoveryState {
-    /// Returns the cached response or the job to render it, with the stamp of the state that it reflects.
+    /// Returns the cached response or the job to render it, with the logical timestamp of the state that it reflects.
     fn find(
         &mut self,
         now_ms: u64,
@@ -51,8 +51,8 @@ impl Discovery {
         self.get_or_render(found)
     }
 
-    /// Returns the first response to a new subscriber, and the stamp of the state that it reflects. The stamp in the
-    /// response is raised above any that the subscriber may have received from another node.
+    /// Returns the first response to a new subscriber, and the logical timestamp of the state that it reflects. The
+    /// timestamp in the response is raised above any that the subscriber may have received from another node.
     pub fn initial_response(
         &self,
         service: &ServiceKey,
@@ -83,7 +83,7 @@ impl Discovery {
                 return None;
             }
             if known == Stamp::default() {
-                // The subscriber has received nothing from this node, but possibly a higher stamp from another one.
+                // The subscriber has received nothing from this node, but possibly a higher timestamp from another one.
                 shared.registry.raise_stamp(self.now_ms(), service);
             }
             if seeded::has(Bug::PushedEmpty) {

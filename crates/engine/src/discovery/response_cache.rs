@@ -70,8 +70,8 @@ impl ResponseFormat {
 
 /// Cache of rendered responses.
 ///
-/// It is accessed under the registry lock, so slow work is done elsewhere: on a cache miss, the caller gets a [`Job`],
-/// renders it without the lock, and then caches the result.
+/// The cache is accessed under the registry lock, so slow work is done elsewhere: on a cache miss, the caller gets a
+/// `RenderJob`, renders it without the lock, and then caches the result.
 #[derive(Debug, Default)]
 pub(super) struct ResponseCache {
     by_service: CacheBuckets,
@@ -100,7 +100,7 @@ impl Default for CacheBuckets {
 
 impl CacheBuckets {
     fn bucket(&mut self, number: usize) -> &mut HashMap<ServiceKey, ServiceResponses> {
-        // Cannot panic: there are this many maps.
+        // Cannot panic: there is one map for each bucket.
         &mut self.0[number % BUCKETS]
     }
 
@@ -117,7 +117,7 @@ impl CacheBuckets {
 /// Cached responses of a service. All of them reflect the same service state.
 #[derive(Debug)]
 struct ServiceResponses {
-    /// The stamp of the cached service state.
+    /// Logical timestamp of the cached service state.
     content: Stamp,
     /// Source data for rendering responses with other filters; only cached for a large service.
     whole: Option<Arc<ServiceSnapshot>>,
@@ -128,7 +128,7 @@ struct ServiceResponses {
 struct CachedResponse {
     filter: Filter,
     form: ResponseFormat,
-    /// The stamp contained in `json`.
+    /// The timestamp (`lastRefTime`) contained in `json`.
     stamp: Stamp,
     json: SharedJson,
     /// Number of sweeps since the last read.
@@ -160,7 +160,7 @@ pub(super) struct RenderJob {
 #[derive(Debug)]
 enum RenderSource {
     Whole(Arc<ServiceSnapshot>),
-    /// A cached response that is identical except for a lower stamp.
+    /// A cached response that is identical except for a lower timestamp.
     Before(SharedJson),
 }
 
@@ -173,7 +173,8 @@ impl RenderJob {
         }
     }
 
-    /// Renders the response. Each new subscriber raises the stamp, so gRPC responses share all bytes before the stamp.
+    /// Renders the response. Each new subscriber raises the timestamp (`lastRefTime`), so gRPC responses share all
+    /// bytes before it.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
             RenderSource::Before(json) => json.with_rest(restamped(json.rest(), self.stamp)),
@@ -263,8 +264,8 @@ impl ResponseCache {
         form: ResponseFormat,
     ) -> ResponseLookup {
         let Some((content, stamp)) = registry.version(service) else {
-            // Lower than any stamp assigned to a registration in the same millisecond, so that the client accepts the
-            // next list.
+            // The timestamp is lower than any assigned to a registration in the same millisecond, so that the client
+            // accepts the next list.
             let Stamp(now) = registry.logical_times(now_ms).lists;
             let view = View {
                 stamp: Stamp(now.saturating_sub(1)),
@@ -453,7 +454,7 @@ fn stamp_name_at(bytes: &[u8]) -> Option<usize> {
         .rposition(|window| window == STAMP_NAME)
 }
 
-/// Returns a copy of a response, or of its suffix, with a different stamp.
+/// Returns a copy of a response, or of its suffix, with a different timestamp (`lastRefTime`).
 fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
     let Some(at) = stamp_name_at(bytes).map(|at| at + STAMP_NAME.len()) else {
         return Bytes::copy_from_slice(bytes);

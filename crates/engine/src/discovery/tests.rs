@@ -122,7 +122,7 @@ async fn responses_are_cached_until_service_changes() {
     let grpc = node.query(&service(), &filter, ResponseFormat::Grpc);
     let name = |answer: &[u8]| serde_json::from_slice::<serde_json::Value>(answer).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
-    // A new subscriber gets the same response with a higher stamp.
+    // A new subscriber gets the same response with a higher timestamp.
     let raised = node
         .initial_response(&service(), &filter, ResponseFormat::Http)
         .1
@@ -198,7 +198,7 @@ async fn restarted_node_waits_for_clients() {
     let running = tokio::spawn(Arc::clone(&first).run());
     first.execute(register());
     let before = stamp(&first.query(&service(), &Filter::default(), ResponseFormat::Http));
-    // The mark is written by another thread.
+    // The watermark file is written by another thread.
     while storage::WatermarkFile::in_directory(folder.path())
         .load()
         .expect("it can be read")
@@ -582,7 +582,7 @@ async fn single_node_restores_records_after_restart() {
         gone.endpoint = Endpoint::new("10.0.0.1", 81, "");
         node.execute(gone);
         assert_eq!(listed_count(&node).await, Ok(2));
-        // Killed again before the clients had time to return.
+        // The node is killed again before the clients had time to return.
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();

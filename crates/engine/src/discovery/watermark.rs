@@ -1,10 +1,11 @@
-//! The on-disk high-water mark of stamps. It guarantees that stamps keep increasing after a restart.
+//! The on-disk high-water mark of the registry's logical timestamps. It guarantees that timestamps keep increasing
+//! after a restart.
 
 use storage::{Watermark, WatermarkFile};
 
-/// How far the mark is set ahead of the logical clock, in milliseconds.
+/// How far the high-water mark is set ahead of the logical clock, in milliseconds.
 const AHEAD_MS: u64 = 60_000;
-/// The mark is raised when the clock is within this many milliseconds of it.
+/// The high-water mark is raised when the logical clock is within this many milliseconds of it.
 const RENEW_MS: u64 = 30_000;
 /// The offset between the operation clock and the wall clock is written again when it has changed by more than this
 /// many milliseconds.
@@ -13,11 +14,11 @@ const OFFSET_TOLERANCE_MS: u64 = 500;
 /// State recovered from the previous run.
 #[derive(Debug)]
 pub(super) struct PreviousRun {
-    /// Writes the mark of this run.
+    /// Writes the high-water mark of this run.
     pub(super) reserve: StampWatermark,
-    /// First list stamp: the wall clock or the mark, whichever is higher.
+    /// First timestamp for instance lists: the wall clock or the high-water mark, whichever is higher.
     pub(super) floor: u64,
-    /// First operation stamp, as if the operation clock had kept running.
+    /// First timestamp for operations, as if their logical clock had kept running.
     pub(super) records_floor: u64,
     /// True if clients of the previous run are expected to register again.
     pub(super) held: bool,
@@ -28,10 +29,10 @@ pub(super) struct PreviousRun {
 /// State that is persisted for the next run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RestartInfo {
-    /// Current time of the list clock.
+    /// Current time of the logical clock for instance lists.
     pub(super) lists_ms: u64,
-    /// How far the operation clock is ahead of the wall clock, in milliseconds. This happens if other nodes' clocks are
-    /// ahead or the local one was set back.
+    /// How far the logical clock for operations is ahead of the wall clock, in milliseconds. This happens if other
+    /// nodes' clocks are ahead or the local one was set back.
     pub(super) ahead_ms: u64,
     /// True if this node has instances that clients will register again.
     pub(super) in_use: bool,
@@ -48,10 +49,10 @@ pub(super) struct StampWatermark {
 }
 
 impl StampWatermark {
-    /// Reads the mark of the previous run and writes a higher one for this run. Blocks.
+    /// Reads the high-water mark of the previous run and writes a higher one for this run. Blocks.
     ///
     /// # Errors
-    /// Reading or writing the mark failed with an I/O error. A full volume is not an error.
+    /// Reading or writing the watermark file failed with an I/O error. A full volume is not an error.
     pub(super) fn open(file: WatermarkFile, wall_ms: u64) -> Result<PreviousRun, storage::StorageError> {
         let last = match file.load() {
             Ok(last) => last.unwrap_or_default(),
@@ -75,7 +76,7 @@ impl StampWatermark {
             ..last
         };
         let stored = match file.store(stored) {
-            // The old mark is due for renewal, which is retried until there is free space.
+            // The old high-water mark is due for renewal, which is retried until there is free space.
             Err(error) if error.is_full() => Watermark { reserved: 0, ..last },
             written => written.map(|()| stored)?,
         };
@@ -101,16 +102,16 @@ impl StampWatermark {
             || known.ahead_ms.abs_diff(self.stored.ahead_ms) > OFFSET_TOLERANCE_MS
     }
 
-    /// Lowers the mark to the last stamp at the end of a run. Otherwise every graceful restart would move the clock
-    /// further ahead of the wall clock. Blocks.
+    /// Lowers the high-water mark to the last timestamp at the end of a run. Otherwise every graceful restart would
+    /// move the clock further ahead of the wall clock. Blocks.
     pub(super) fn release_unused(&mut self, known: RestartInfo) {
         // The clients may have been disconnected already. They return after the restart.
         let in_use = known.in_use || self.stored.in_use;
         self.write(known.lists_ms + 1, RestartInfo { in_use, ..known });
     }
 
-    /// Raises the mark. Blocks. If the write fails, clients can still register, and the write is retried. Stamps then
-    /// increase across a restart only if the wall clock does.
+    /// Raises the high-water mark. Blocks. If the write fails, clients can still register, and the write is retried.
+    /// Timestamps then increase across a restart only if the wall clock does.
     pub(super) fn renew(&mut self, known: RestartInfo) {
         self.write(known.lists_ms + AHEAD_MS, known);
     }

@@ -41,7 +41,7 @@ impl CoalescingWaker {
         self.state.swap(RUNNING, Ordering::AcqRel);
     }
 
-    /// Returns whether the task may return from its poll. Otherwise it was woken since it last checked.
+    /// Returns true if the task may park, false if it was woken since the last check.
     pub(super) fn try_park(&self) -> bool {
         self.state
             .compare_exchange(RUNNING, 0, Ordering::AcqRel, Ordering::Acquire)

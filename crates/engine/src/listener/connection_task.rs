@@ -29,7 +29,7 @@ pub(super) type Http2Connection = h2::server::Connection<ConnectionStream, Bytes
 
 /// Maximum number of requests accepted per poll, after which the task yields.
 const REQUESTS_PER_POLL: usize = 64;
-/// Time from [`ConnectionHandle::hang_up`] until the connection is closed.
+/// Time from `ConnectionHandle::disconnect` until the connection is closed.
 const DISCONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// Response to clients that use TLS without the required client certificate.

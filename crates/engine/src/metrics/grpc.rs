@@ -64,19 +64,19 @@ struct Request {
 /// Pushes by outcome.
 #[derive(Debug, Default)]
 pub struct Pushes {
-    /// Passed to a connection for sending.
+    /// Pushes passed to a connection for sending.
     pub sent: AtomicU64,
-    /// Acknowledged with success.
+    /// Pushes acknowledged with success.
     pub acked: AtomicU64,
-    /// Acknowledged with an error.
+    /// Pushes acknowledged with an error.
     pub refused: AtomicU64,
-    /// Not acknowledged in time.
+    /// Pushes not acknowledged in time.
     pub late: AtomicU64,
-    /// Not sent because the client is not reading.
+    /// Pushes not sent because the client is not reading.
     pub busy: AtomicU64,
-    /// Resent, after a failure or because the client has not read the change.
+    /// Pushes resent, after a failure or because the client has not read the change.
     pub retried: AtomicU64,
-    /// Abandoned after the last attempt.
+    /// Pushes abandoned after the last attempt.
     pub given_up: AtomicU64,
 }
 

@@ -60,7 +60,8 @@ impl CpuTimes {
         last.1
     }
 
-    /// `None` if no time has passed. The kernel can report slightly less idle time than before.
+    /// CPU utilization since the reading `last`; `None` if no time has passed. The kernel can report slightly less idle
+    /// time than before.
     fn utilization_since(self, last: CpuTimes) -> Option<f64> {
         let total = self.total.checked_sub(last.total).filter(|total| *total > 0)?;
         let idle = self.idle.saturating_sub(last.idle);

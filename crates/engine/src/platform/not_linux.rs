@@ -8,17 +8,17 @@ use socket2::SockRef;
 
 use super::ServiceState;
 
-/// There is no `/proc`.
+/// Always returns `None`: this OS has no `/proc`.
 pub fn read_kernel_file(_: impl AsRef<Path>) -> Option<String> {
     None
 }
 
-/// There is no `/proc`.
+/// Always returns `None`: this OS has no `/proc`.
 pub fn kernel_units() -> Option<(u64, u64)> {
     None
 }
 
-/// There is no `/proc`.
+/// Always returns `None`: this OS has no `/proc`.
 pub fn open_files() -> Option<u64> {
     None
 }
@@ -47,12 +47,12 @@ impl RenameWatcher {
     }
 }
 
-/// There is no systemd.
+/// Does nothing: this OS has no systemd.
 pub fn notify_service_manager(_: ServiceState) -> io::Result<()> {
     Ok(())
 }
 
-/// There is no systemd.
+/// Always returns `None`: this OS has no systemd.
 pub fn watchdog_timeout() -> Option<Duration> {
     None
 }

@@ -105,7 +105,7 @@ pub struct FileStamp {
 }
 
 impl FileStamp {
-    /// The current stamp; `None` if the file's metadata cannot be read.
+    /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
     pub fn of(path: &Path) -> Option<FileStamp> {
         let about = fs::metadata(path).ok()?;
         Some(FileStamp {

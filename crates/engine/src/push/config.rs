@@ -24,7 +24,7 @@ use domain::state::Event;
 /// the same lock.
 pub(super) const WATCHES_PER_LOCK: usize = 256;
 
-/// Number of watchers that are marked before the task yields.
+/// Number of watchers that are marked dirty before the task yields.
 const MARKS_PER_YIELD: usize = 1_024;
 
 /// Error: the memory budget for watches is exhausted.
@@ -53,8 +53,8 @@ pub(super) struct ConfigListeners {
     pub(super) long_polls: usize,
     /// Recent changes, for clients that connect after them.
     pub(super) recent: RecentChanges,
-    /// Watched configs that have changed and whose clients have not been marked yet. There is at most one entry for
-    /// each watched config.
+    /// Watched configs that have changed and whose clients have not been marked dirty yet. There is at most one entry
+    /// for each watched config.
     due: HashMap<ConfigKey, DueChange>,
     /// Set if the entire state was replaced, so that every client has to compare all its configs.
     reloaded: Option<Instant>,
@@ -198,7 +198,7 @@ impl ConfigPush {
         });
     }
 
-    /// Marks all clients that watch a config and are affected by the change.
+    /// Sets a dirty mark for all clients that watch a config and are affected by the change.
     ///
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already

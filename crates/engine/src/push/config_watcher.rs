@@ -11,7 +11,7 @@ use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};
 
-/// A waiting client, with marks for the watches that have changed since it last checked.
+/// A waiting client, with dirty marks for the watches that have changed since it last checked.
 #[derive(Debug, Default)]
 pub struct ConfigWatcher {
     /// ID of the gRPC connection; empty for a long poll.
@@ -28,7 +28,7 @@ pub struct ConfigWatcher {
 }
 
 impl ConfigWatcher {
-    /// Creates a watcher without marks, for a client with this address and optional tag.
+    /// Creates a watcher with no pending changes, for a client with this address and optional tag.
     pub(super) fn new(
         id: &str,
         ip: &str,

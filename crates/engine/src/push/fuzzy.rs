@@ -92,7 +92,7 @@ impl<K: Named> FuzzyWatcher<K> {
         self.mark(|marks| marks.nudged = true);
     }
 
-    /// Waits for pending marks and takes them. Only one task may call this at a time.
+    /// Waits for pending changes and takes them. Only one task may call this at a time.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.

@@ -75,9 +75,9 @@ pub struct Listeners<K, S, T> {
 
 #[derive(Debug)]
 struct WatchedKey<K> {
-    /// Stored once for all its watchers.
+    /// The watched name, stored once for all its watchers.
     name: K,
-    /// Never empty: a key without watchers is removed.
+    /// The watches of this name. Never empty: a key without watchers is removed.
     watches: Vec<WatchBackRef>,
 }
 

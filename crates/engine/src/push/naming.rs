@@ -157,7 +157,8 @@ impl NamingPush {
         }
     }
 
-    /// Marks all subscribers of a service and returns their number. They are visited as in `ConfigPush::mark_watchers`.
+    /// Sets a dirty mark for all subscribers of a service and returns their number. They are visited as in
+    /// `ConfigPush::mark_watchers`.
     async fn mark_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
         let (mut below, mut subscribers) = (usize::MAX, 0);
         while below > 0 {

@@ -63,9 +63,9 @@ impl PushRetryPolicy {
 #[derive(Debug)]
 pub struct Outbox<K> {
     subjects: HashMap<K, PendingPush>,
-    /// Subjects in state `Ready`, oldest first. Contains each exactly once.
+    /// Subjects (such as configs) in state `Ready`, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
-    /// Subjects in state `Resting`, ordered by retry time. Contains each exactly once.
+    /// Subjects that are waiting for a retry (state `Resting`), ordered by retry time. Contains each exactly once.
     resting: BTreeSet<(Instant, K)>,
     /// Number of subjects in state `Sent`.
     outstanding: usize,

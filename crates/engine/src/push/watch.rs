@@ -29,7 +29,7 @@ impl Watch {
         }
     }
 
-    /// Marks of the client's changed configs.
+    /// The client's watcher, which tracks its changed configs.
     pub fn watcher(&self) -> &Arc<ConfigWatcher> {
         &self.watcher
     }

@@ -172,7 +172,7 @@ impl ServerCertVerifier for AnyServerCertificate {
 pub(super) struct AnyClientCertificate(Arc<dyn ClientCertVerifier>);
 
 impl AnyClientCertificate {
-    /// `clients` is the verifier for client certificates.
+    /// Creates the verifier. `clients` is the verifier for client certificates.
     pub(super) fn wrapping(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
         AnyClientCertificate(clients)
     }

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use tracing::warn;
 
-/// First line of a copy.
+/// First line of a file with a saved copy of certificates.
 const COPY_HEADER: &[u8] = b"rnacos certificate 1";
 
 /// Contents of a file, with its name.

@@ -24,7 +24,7 @@ pub(super) const NO_ATTRIBUTES: &str = "1.1";
 /// LDAP result codes for a search base that is on another server, is missing, is not a DN, or is not readable.
 pub(super) const NO_ENTRY: [u32; 4] = [10, 32, 34, 50];
 
-/// The error describes why the server did not respond.
+/// Result of an LDAP operation. The error describes why the server did not respond.
 pub(super) type Outcome<T> = Result<T, String>;
 
 /// An open connection.

@@ -75,7 +75,7 @@ async fn login_returns_account_and_mapped_roles() {
     let entries = [
         person("Ann", "1", &["inner", "Shop\\, DEV"]),
         group("inner", "memberOf", &[&group_name("OPS")]),
-        // A group that another user could create.
+        // This entry is a group that another user could create.
         MockEntry::new(&format!("cn=ops,ou=mine,{BASE}"), "", &[]),
     ];
     let directory = MockDirectory::with(&entries).await;
@@ -106,7 +106,7 @@ async fn groups_are_found_by_member_search() {
     let (_, login) = try_login(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
 
-    // An Active Directory that does not show `memberOf`.
+    // Simulates an Active Directory that does not show `memberOf`.
     directory.change(|entries| {
         entries[1].attributes.retain(|(name, _)| name != "entryUUID");
         entries[1]

@@ -46,7 +46,7 @@ pub(super) struct Provider {
     keys: CachedDocument<Keys>,
 }
 
-/// The error describes why the provider did not respond.
+/// Result of a request to the provider. The error describes why the provider did not respond.
 pub(super) type Outcome<T> = Result<T, String>;
 
 impl Provider {

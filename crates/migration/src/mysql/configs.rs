@@ -108,7 +108,7 @@ impl Reader<'_> {
         found.await.map_err(|error| mysql_error(&error))
     }
 
-    /// Reads these configs.
+    /// Reads one page of configs with their history.
     async fn page(
         &mut self,
         mut places: BTreeMap<Name, ConfigRows>,

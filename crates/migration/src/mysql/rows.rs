@@ -20,7 +20,7 @@ pub(super) fn content(row: &Row) -> Result<String, String> {
     }
 }
 
-/// The column is a number, a bit or a boolean, depending on the version.
+/// Reads the enabled flag, whose column is a number, a bit or a boolean, depending on the Nacos version.
 pub(super) fn is_enabled(row: &Row) -> bool {
     let value = row.get_opt::<Option<Vec<u8>>, _>("enabled");
     let value = value.and_then(Result::ok).flatten();

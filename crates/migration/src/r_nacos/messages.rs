@@ -126,7 +126,7 @@ pub(super) struct Namespace {
     pub(super) id: String,
     #[prost(string, tag = "2")]
     pub(super) name: String,
-    /// `2` for a user-created namespace.
+    /// Kind of namespace: `2` for a user-created one.
     #[prost(string, tag = "3")]
     pub(super) kind: String,
 }
@@ -148,7 +148,7 @@ pub(super) struct User {
     pub(super) roles: Vec<String>,
     #[prost(string, optional, tag = "9")]
     pub(super) password_hash: Option<String>,
-    /// See `ENABLED` and the constants after it.
+    /// Bit flags for namespace access; see `ENABLED` and the constants after it.
     #[prost(uint32, optional, tag = "10")]
     pub(super) flags: Option<u32>,
     #[prost(string, repeated, tag = "11")]

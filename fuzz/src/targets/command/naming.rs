@@ -14,7 +14,7 @@ use crate::input::Input;
 /// Number of kinds of commands that [`command`] generates.
 pub(super) const KINDS: usize = 10;
 
-/// The service that a command names, and the other names in the command.
+/// The service that a command refers to, and the other names in the command.
 #[derive(Debug)]
 pub(super) struct NamesInCommand<'a>(&'a ServiceKey, Vec<&'a str>);
 

@@ -225,7 +225,7 @@ fn entries_after_conflict_are_validated() {
     }
 }
 
-/// Replies from an earlier boot describe a disk that may have lost data since.
+/// Replies from before a restart describe a disk that may have lost data since.
 #[test]
 fn replies_of_earlier_boots_are_ignored() {
     let mut node = NodeUnderTest::new_leader();
@@ -251,8 +251,9 @@ fn replies_of_earlier_boots_are_ignored() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Log rule 5: a suspect member does not count towards a quorum, and its match index is reset. It is cleared only when
-/// it has the entry that was the leader's last when the leader learned of the suspicion (R43).
+/// Log rule 5: a suspect member (one with possible data loss) does not count towards a quorum, and its match index is
+/// reset. It is cleared only when it has the entry that was the leader's last when the leader learned of the suspicion
+/// (R43).
 #[test]
 fn suspect_counts_again_only_after_refill() {
     let mut node = NodeUnderTest::new_leader();
@@ -300,7 +301,7 @@ fn suspect_counts_again_only_after_refill() {
     );
 }
 
-/// A suspect member neither votes nor campaigns, even after a restart (R51).
+/// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (R51).
 #[test]
 fn suspect_neither_votes_nor_campaigns() {
     let mut node = NodeUnderTest::new();
@@ -316,8 +317,8 @@ fn suspect_neither_votes_nor_campaigns() {
     assert_eq!(granted(&node.take_sent()), [(2, false)]);
 }
 
-/// A suspicion is cleared only by a message with the matching suspicion number and boot, and only once the change is
-/// durable.
+/// The suspect state (possible data loss) is cleared only by a message whose two boot numbers (restart counters) match,
+/// and only once the change is durable.
 #[test]
 fn suspicion_is_cleared_only_on_match_and_after_sync() {
     let mut node = NodeUnderTest::new();

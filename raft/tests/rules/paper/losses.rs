@@ -82,7 +82,7 @@ fn conflict_persists_until_logs_match() {
     assert_eq!(node.status().last, Index(3));
 }
 
-/// Truncates a log so that the storage cannot detect it: the mark is rolled back too.
+/// Truncates a log so that the storage cannot detect it: the recorded fsync position is rolled back too.
 fn restart_with_truncated_log(cluster: &mut Cluster, id: u64, last: usize) {
     cluster.crash(id);
     cluster.restart(id, |disk, _| {
@@ -120,7 +120,7 @@ fn log_truncated_during_restart_is_refilled() {
     assert_eq!(cluster.node(3).raft.status().last, Index(4));
     assert_eq!(cluster.node(3).raft.status().suspicion, None);
     assert_eq!(cluster.node(3).disk.suspicion, None);
-    // So two of three nodes form a quorum again.
+    // The restored node counts again, so two of three nodes form a quorum.
     cluster.crash(2);
     cluster.propose(1, &["x"]);
     cluster.tick_all(40);
@@ -201,8 +201,8 @@ fn follower_missing_acknowledged_entry_becomes_suspect() {
     }
 }
 
-/// R30: boot numbers restart in each incarnation. This node learns from a snapshot that a member was replaced, and
-/// accepts messages from the new member although the old one had a higher boot number.
+/// R30: boot numbers (restart counters) are reset in each incarnation. This node learns from a snapshot that a member
+/// was replaced, and accepts messages from the new member although the old one had a higher boot number.
 #[test]
 fn boot_number_of_replaced_member_is_reset() {
     let mut node = NodeUnderTest::new();

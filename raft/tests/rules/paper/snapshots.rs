@@ -172,7 +172,7 @@ fn oversized_log_is_compacted_despite_lagging_member() {
 }
 
 /// A link that delivers snapshot chunks sequentially, each after a fixed number of ticks, and all other messages
-/// immediately, like the lanes between real nodes.
+/// immediately, like the separate connections between real nodes.
 struct SlowLink {
     ticks_per_piece: u32,
     waiting: VecDeque<(NodeId, Message)>,

@@ -8,7 +8,7 @@ use super::{CheckResult, Violation, WordMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
-    /// Index at which each client write took effect, by stamp.
+    /// Index at which each client write took effect, by its unique ID (`stamp`).
     effects: WordMap<u64, Index>,
 }
 

@@ -1,12 +1,13 @@
-//! A node becomes suspect only if its disk was corrupted (R44). A legal truncation, a crash between log and mark, or a
-//! torn write must not make a healthy majority unavailable.
+//! A node suspects data loss only if its disk was corrupted (R44). A legal truncation, a crash between syncing the log
+//! and recording the fsync position, or a torn write must not make a healthy majority unavailable.
 
 use raft::NodeId;
 
 use super::super::disk::Disk;
 use super::{CheckResult, Violation};
 
-/// Checks a node after it was opened or contacted by its leader. `newly_suspect` is true if that raised a suspicion.
+/// Checks a node after it was opened or contacted by its leader. `newly_suspect` is true if the node then detected
+/// possible data loss.
 pub(crate) fn check(id: NodeId, disk: &Disk, newly_suspect: bool) -> CheckResult {
     if newly_suspect && !disk.has_lost_data() {
         let text = format!(

@@ -10,7 +10,7 @@ use super::{Uid, Violation, WordMap};
 #[derive(Clone, Copy, Debug)]
 struct SeenEntry {
     checksum: u32,
-    /// Members that stored the entry durably while they were not suspect.
+    /// Bit set of the members that stored the entry durably while not suspected of data loss.
     holders: u64,
 }
 
@@ -39,7 +39,7 @@ impl LogMatching {
         Ok(fresh)
     }
 
-    /// Records that a non-suspect member has this entry on stable storage.
+    /// Records that a member that is not suspected of data loss has this entry on stable storage.
     pub(crate) fn record_durable(&mut self, entry: &Entry, uid: Uid) {
         if let Some(seen) = self.entries.get_mut(&key(entry.id)) {
             seen.holders |= uid.bit();

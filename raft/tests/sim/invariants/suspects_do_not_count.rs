@@ -1,5 +1,6 @@
-//! A suspect node never votes, campaigns or leads, and declares its suspicion in every message (design, rule 5; R43,
-//! R51). A leader is elected only by non-suspect members of the correct incarnation (R30).
+//! A suspect node (one that may have lost acknowledged entries) never votes, campaigns or leads, and declares this
+//! state in every message (design, rule 5; R43, R51). A leader is elected only by non-suspect members of the correct
+//! incarnation (R30).
 
 use raft::{Body, Configuration, Index, Message, NodeId, Term};
 
@@ -26,8 +27,8 @@ pub(crate) fn message(message: &Message, disk: &Disk) -> CheckResult {
     Ok(())
 }
 
-/// Checks a node whose suspicion was cleared: its disk must again contain all entries that were committed when the
-/// corruption was detected (R43, R44).
+/// Checks a node whose suspect state (possible data loss) was cleared: its disk must again contain all entries that
+/// were committed when the corruption was detected (R43, R44).
 pub(crate) fn check_cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &History) -> CheckResult {
     let log = disk.durable_log();
     let committed = history.get(lost_at).map(|committed| committed.at);

@@ -156,7 +156,7 @@ pub(in crate::grpc) fn prompt_reconnect(client: &Client) {
     let Some(key) = listening.watch.reconnect_trigger_key() else {
         return;
     };
-    // A client that is not currently reading will notice later.
+    // If the client is not currently reading, it notices the closed stream later.
     let _ = client.push_unacknowledged(|id| ConfigChangeNotifyRequest {
         request_id: Some(id),
         data_id: key.data_id().into(),
@@ -260,9 +260,9 @@ struct ConfigStreamPusher {
 }
 
 impl Pusher for ConfigStreamPusher {
-    /// NOTE: the client may not have presented its credentials yet. This SDK sends its first authenticated request up
-    /// to a minute after a reconnect, and is notified of changes until then. A notification contains only the name of a
-    /// config.
+    /// NOTE: the client may not have presented its credentials yet. Some SDKs send their first authenticated request up
+    /// to a minute after a reconnect, and are notified of changes until then. A notification contains only the name of
+    /// a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
         let rights = ClientPermissions::of(Some(&self.services.access), &self.client);
         !rights.is_authenticated() || rights.permit(&read(key))

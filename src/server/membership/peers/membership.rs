@@ -13,7 +13,8 @@ use engine::consensus::{Handle, NodeStatus};
 /// Timeout for applying a membership change. When it expires, the result is unknown.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longer than the time for which the core treats an unresponsive member as active (an election timeout, 0.5 s).
+/// Delay before the liveness of members is checked. It is longer than the time for which the Raft core treats an
+/// unresponsive member as active (an election timeout, 0.5 s).
 const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
 
 /// Timeout for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be

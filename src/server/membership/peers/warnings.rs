@@ -31,7 +31,8 @@ struct Warning {
     sentence: String,
     /// Time of the latest occurrence.
     seen: Instant,
-    /// The warning ends when the node has connected with a later boot than this one.
+    /// The warning ends when the node has connected with a higher boot number (the count of process starts) than this
+    /// one.
     until_after: Option<Boot>,
 }
 

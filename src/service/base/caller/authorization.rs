@@ -16,13 +16,13 @@ use engine::error::{Error, Result};
 /// When an area of the API requires a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoginRequirement {
-    /// Never.
+    /// A login is never required.
     Never,
-    /// Once the cluster has an administrator.
+    /// A login is required once the cluster has an administrator.
     WithAdministrator,
-    /// While the cluster-wide switch is on.
+    /// A login is required while the cluster-wide authentication switch is on.
     BySwitch,
-    /// Always.
+    /// A login is always required.
     Always,
 }
 
@@ -38,7 +38,7 @@ impl LoginRequirement {
     }
 }
 
-/// The basis on which a request that may write was admitted.
+/// The access control data against which a write request was authorized.
 #[derive(Clone, Debug)]
 pub struct Authorization {
     /// The access data that the request was checked against.

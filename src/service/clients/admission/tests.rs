@@ -123,7 +123,8 @@ async fn connection_queue_is_bounded_and_probes_bypass_it() {
     assert_eq!(probes.count(), 10);
 }
 
-/// The client has timed out by then, and may have sent a newer write to another node.
+/// A write that was queued during a process pause is rejected: the client has timed out by then, and may have sent a
+/// newer write to another node.
 #[tokio::test(start_paused = true)]
 async fn write_queued_during_process_pause_is_rejected() {
     let admission = limited(1, 1);

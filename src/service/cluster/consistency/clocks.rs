@@ -2,7 +2,7 @@
 //! time.
 //!
 //! Small skew is only reported. It matters because operators compare timestamps in logs and histories, and each node
-//! uses its own clock to decide whether a login token has expired. `service::wall_clock` handles large skew.
+//! uses its own clock to decide whether a login token has expired. `service::base::wall_clock` handles large skew.
 
 use std::collections::BTreeMap;
 

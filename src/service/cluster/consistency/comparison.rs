@@ -16,7 +16,7 @@ use engine::cluster::Divergence;
 /// Digests reported by a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberDigests {
-    /// The current boot of the member. Entries that an earlier boot reported may have been lost.
+    /// Identifies the member's current process run. Entries that it reported before a restart may have been lost.
     pub(super) boot: Boot,
     /// Version of the digest algorithm. Only digests of the same version can be compared.
     pub(super) definition: u32,
@@ -33,16 +33,17 @@ pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), Pair>);
 struct Pair {
     incarnations: [Incarnation; 2],
     boots: [Boot; 2],
-    /// The last entry after which both were equal; 0 if there is none.
+    /// The last log entry after which both members had the same state; 0 if there is none.
     equal: Index,
     difference: Option<Difference>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Difference {
-    /// The first entry after which they are known to differ.
+    /// The first log entry after which the two members are known to differ.
     since: Index,
-    /// They count as equal again if they agree at this entry or a later one. 0 once one of them was restarted.
+    /// The members count as equal again if they agree at this log entry or a later one. 0 once either of them was
+    /// restarted.
     newest: Index,
     /// Number of rounds that have found the difference.
     rounds: u32,
@@ -193,8 +194,8 @@ impl Pair {
             }
             return true;
         }
-        // A node that was restored from a copy differs from the first entry after the last one at which both were
-        // equal.
+        // A node that was restored from a copied data directory differs from the entry that follows the last one at
+        // which both states were equal.
         let first = common
             .iter()
             .find(|(index, _)| equal.is_none_or(|equal| *index > equal));

@@ -132,7 +132,7 @@ impl ConfigStateSource for ScriptedNode {
     }
 }
 
-/// The configs of a client: names and contents; an empty content means none.
+/// Builds a listen request from pairs of config name and content; empty content means that the client has no version.
 fn listen(listened: &[(&str, &str)]) -> ListenRequest {
     let entries = listened.iter().map(|(name, content)| ListenedConfig {
         key: key(name),

@@ -41,7 +41,7 @@ pub struct ListenerInfo<'a> {
     pub tag: Option<&'a str>,
     /// Labels of the connection, which determine the label-based gray versions that the client sees.
     pub labels: Option<&'a Arc<ClientLabels>>,
-    /// Name and version of its SDK.
+    /// Name and version of the client's SDK.
     pub agent: &'a str,
     /// The module of the SDK that uses this connection (`config` or `naming`), if the client reports it.
     pub module: Option<&'a str>,
@@ -69,7 +69,7 @@ pub(super) struct UnreportedListens {
     spelling: Box<str>,
     /// Time by which the client will have reported its configs.
     until: Instant,
-    /// Taken by [`UnreportedListens::begin`].
+    /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::begin`].
     newcomer: Mutex<Option<NewClient>>,
 }
 

@@ -344,7 +344,7 @@ async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
 async fn nothing_is_pushed_before_registry_is_ready() {
     let world = TestNode::new().await;
     world.client("p").register(&service(), vec![at(1)]).expect("room");
-    // The marker that this node has had instances is written by another thread.
+    // The watermark file, which records that this node has had instances, is written by another thread.
     let mark = storage::WatermarkFile::in_directory(world.folder.path());
     while mark
         .load()

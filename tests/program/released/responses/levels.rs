@@ -1,4 +1,4 @@
-//! Requests for the features of level 3 and later.
+//! Requests for the features of feature level 3 and later.
 
 use serde_json::{Map, Value, json};
 use support::process::Node;

@@ -77,7 +77,8 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         text.push_str(&format!("warning: {}\n", line(proposed, "syntaxError")));
     }
     if has_ended && proposed["isOutdated"] == true {
-        // The config has changed since, so the diff is against the content that the proposal was based on.
+        // The config has changed since the proposal was created, so the diff is against the content that the proposal
+        // was based on.
         return text + &from(&proposed["base"]);
     }
     if proposed["live"].is_null() {
@@ -107,7 +108,7 @@ fn attributes(proposed: &Value) -> String {
     lines.collect()
 }
 
-/// The rules of a namespace before and after.
+/// Renders the rules of a namespace before and after the proposed change.
 fn rules(proposal: &Value) -> String {
     let wanted = &proposal["rules"];
     let mut text = format!("\napproval rules for namespace {}\n", line(wanted, "namespaceId"));

@@ -7,7 +7,7 @@ fn hash(text: &str) -> PasswordHash {
     PasswordHash::stored(text)
 }
 
-/// Decides and applies an edit. Returns the number of changes.
+/// Validates and applies an edit. Returns the number of changes.
 fn edit(directory: &mut Directory, index: u64, edit: Edit) -> Result<usize, DirectoryError> {
     let changes = directory.decide(&edit, index)?;
     let count = changes.len();
@@ -155,8 +155,8 @@ fn password_change_revokes_tokens_unless_kept() {
     );
 }
 
-/// Property: applying all decided changes in order to an empty directory gives the same directory. So it can be loaded
-/// from the stored rows.
+/// Property: applying all computed changes in order to an empty directory gives the same directory, so the directory
+/// can be loaded from the stored rows.
 #[test]
 fn changes_rebuild_directory() {
     for seed in 1..200_u64 {

@@ -97,7 +97,7 @@ impl Summary {
             .map(|(version, _)| version)
     }
 
-    /// When a hidden version entered its current state.
+    /// The time at which a hidden version entered its current state.
     pub fn hidden_since(&self, version: &str) -> Option<&str> {
         let mut all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
         let found = all.find(|one| text(one, "version") == Some(version))?;

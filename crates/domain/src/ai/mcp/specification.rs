@@ -27,7 +27,7 @@ pub enum InvalidEndpointSpec {
     Address,
 }
 
-/// The service that the registry creates for a version that refers to no other.
+/// The service that the registry creates for a version that does not reference an existing service.
 pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
@@ -82,8 +82,8 @@ pub fn with_service(
                 direct = Some(address);
                 with_protocol(protocol)
             }
-            // Either a new version with the address of an earlier one, or a version from rnacos 0.3, which did not
-            // encode names.
+            // The specification is either a new version that reuses the address of an earlier one, or a version from
+            // rnacos 0.3, which did not encode names.
             (None, Some(service))
                 if server_name_from_service(&service.service).as_deref() == Some(name)
                     && (direct.is_some() || validate::service_name(&service.service).is_err()) =>

@@ -13,7 +13,7 @@ use super::InvalidSkill;
 /// The fields that the registry reads. A dot denotes a nested field.
 const KNOWN_FIELDS: [&str; 4] = ["name", "description", "version", "metadata.version"];
 
-/// A value that is not blank.
+/// A front matter field with a non-blank value.
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) text: String,

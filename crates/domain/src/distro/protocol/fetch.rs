@@ -36,8 +36,8 @@ impl Distro {
     ) {
         let living: BTreeSet<Origin> = self.peers.values().filter_map(|peer| peer.origin).collect();
         let me = self.me.node;
-        // Records of an earlier run of this node are ordinary copies: they are kept for the grace period, and this run
-        // does not adopt them as its own.
+        // Records of an earlier run of this node are ordinary replicas: they are kept for the grace period, and this
+        // run does not adopt them as its own.
         let own = self.me;
         let others = heard.into_iter().filter(|heard| {
             heard.origin.node != me || (heard.origin.boot < own.boot && !is_bug_enabled(Bug::OwnBootIgnored))

@@ -1,4 +1,4 @@
-//! Exchange of the stamps that nodes attach to changed services.
+//! Exchange of stamps: the logical timestamps that nodes attach to changed services.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ const STAMPS_RESENT_MAX: usize = 8 * STAMPS_COUNT;
 /// Stamps that have to be sent.
 #[derive(Debug)]
 pub(super) struct Stamps {
-    /// When stamps were last sent, monotonic ms.
+    /// Time at which stamps were last sent, in monotonic milliseconds.
     since_ms: u64,
     /// Services whose stamps a member has missed because it was not connected.
     missed: BTreeSet<ServiceKey>,

@@ -83,7 +83,7 @@ impl Nodes {
         while self.deliver_some() {}
     }
 
-    /// Delivers all messages sent until now; false if there were none.
+    /// Delivers all messages sent so far. Returns false if there were none.
     fn deliver_some(&mut self) -> bool {
         let mut under_way = Vec::new();
         for (id, node) in &mut self.nodes {
@@ -199,7 +199,7 @@ fn local_drop_is_not_stamped_newer_by_other_nodes() {
     assert_eq!(one, two);
 }
 
-/// The machine is gone, so its streams are never closed.
+/// The host has failed, so its streams are never closed.
 #[test]
 fn grace_period_starts_at_last_contact() {
     let mut nodes = Nodes::of(3);
@@ -272,7 +272,7 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
         nodes.start(id, 3);
         nodes.at(id, |node, now_ms| node.distro.await_clients(now_ms + REDO_MS));
     }
-    // First immediately, then long after the others have found that no node has complete data.
+    // The node restarts either immediately, or long after the other nodes have found that no node has complete data.
     for after_ms in [100, 8_000] {
         nodes.pass(after_ms);
         nodes.start(3, 3);
@@ -325,7 +325,8 @@ fn stamps_exceed_intermediate_stamps_of_other_nodes() {
     assert!(stamp(&mut nodes, 2) >= highest);
 }
 
-/// Two nodes are not connected, and one of them was restarted, so that its list clock is a minute ahead.
+/// Two nodes are not connected, and one of them was restarted, so that its logical clock for instance lists is a minute
+/// ahead.
 #[test]
 fn deregistration_holds_despite_peer_clock_ahead() {
     let mut nodes = Nodes::of(2);

@@ -27,7 +27,7 @@ use crate::distro::{CLOCK_START_MS, Distro, Message, OutgoingMessage, REDO_MS, r
 const NODES: u64 = 3;
 const SERVICES: u64 = 6;
 const STEP_MS: u64 = 100;
-/// How far the list clock of a restarted node starts ahead of its previous run.
+/// How far the logical clock for instance lists of a restarted node starts ahead of its previous run, in milliseconds.
 const RESERVED_MS: u64 = 60_000;
 /// Faults and client changes are injected until this time.
 const FAULT_PHASE_MS: u64 = 120_000;
@@ -110,7 +110,7 @@ fn pair(a: u64, b: u64) -> (u64, u64) {
 /// The persistent state of a node.
 #[derive(Clone, Copy, Default)]
 struct Mark {
-    /// Far above all list stamps that the node has issued.
+    /// Reserved upper bound, far above all list stamps (logical timestamps) that the node has issued.
     reserved: u64,
     /// How far the operation clock is ahead of the wall clock, in milliseconds.
     ahead_ms: u64,
@@ -384,7 +384,7 @@ impl World {
         }
     }
 
-    // Nodes.
+    // Node faults and restarts.
 
     fn crash(&mut self, id: u64, wiped: bool) {
         self.trace(|| {
@@ -454,7 +454,7 @@ impl World {
         }
     }
 
-    // Clients.
+    // Client behavior.
 
     fn new_client(&mut self) {
         let place = self.random.random_range(0..SERVICES);
@@ -494,8 +494,8 @@ impl World {
         if chosen == id || serves { chosen } else { id }
     }
 
-    /// Delivers the new record to the forwarding node before all others; false if that node does not know the record's
-    /// origin.
+    /// Delivers the new record to the forwarding node before all others. Returns false if that node does not know the
+    /// record's origin.
     fn deliver_to_forwarder(
         &mut self,
         asked: u64,
@@ -604,7 +604,7 @@ impl World {
         client.known_since = held.then_some(now);
     }
 
-    /// The client sends no heartbeats for so long that it becomes unhealthy or is removed.
+    /// Suspends the heartbeats of a client for so long that its instance becomes unhealthy or is removed.
     fn sleep(&mut self, place: usize) {
         let until = self.now_ms + self.random.random_range(10_000..40_000);
         if let ClientTransport::Beats { next_ms } = &mut self.clients[place].way {
@@ -821,7 +821,7 @@ impl World {
         }
     }
 
-    /// Every node's copies must equal the records of their origins.
+    /// Returns whether the replicas on every node equal the records of their origins.
     fn copies_match_origins(&self) -> bool {
         let nodes = || self.nodes.values();
         nodes().all(|node| {

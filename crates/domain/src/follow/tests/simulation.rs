@@ -37,10 +37,10 @@ struct Application {
     /// The values that operators last set.
     weight: f64,
     is_offline: bool,
-    /// Whether those values have reached both sides.
+    /// Whether the values that operators last set have reached both sides.
     is_obeyed: bool,
-    /// Whether those values must still apply. A persistent instance that is deleted and registered again is a new
-    /// instance.
+    /// Whether the values that operators last set must still apply. A persistent instance that is deleted and
+    /// registered again is a new instance.
     is_binding: bool,
     /// Time of the last event for the application, in milliseconds.
     touched_ms: u64,
@@ -335,7 +335,7 @@ fn run(seed: u64) {
     (0..200).for_each(|_| world.step(0.0));
     world.check_all(seed);
     assert_eq!(world.cluster.written, written, "seed {seed}: it goes on writing");
-    // Stop all applications. If copies were copied back, they would keep each other alive.
+    // Stop all applications. If synced instances were synced back, they would keep each other alive.
     (0..world.applications.len()).for_each(|number| world.stop(number));
     (0..1_000).for_each(|_| world.step(0.0));
     let cluster = &world.cluster;

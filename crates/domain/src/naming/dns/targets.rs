@@ -27,11 +27,11 @@ pub struct DnsService {
 /// The instances that may receive traffic. The lists contain no duplicates.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Targets {
-    /// For A records.
+    /// IPv4 addresses, for A records.
     pub v4: Box<[Ipv4Addr]>,
-    /// For AAAA records.
+    /// IPv6 addresses, for AAAA records.
     pub v6: Box<[Ipv6Addr]>,
-    /// For SRV records.
+    /// Hosts with port and weight, for SRV records.
     pub ports: Box<[SrvTarget]>,
 }
 
@@ -70,8 +70,8 @@ impl DnsService {
 }
 
 impl Targets {
-    /// The protection threshold is already applied in `view`. As in an SDK, instances are then filtered by health and
-    /// weight.
+    /// Selects the DNS targets from a view. The protection threshold is already applied in `view`. As in an SDK,
+    /// instances are then filtered by health and weight.
     fn of(view: &View) -> Targets {
         let serving = view.hosts.iter();
         let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_offline());

@@ -141,7 +141,7 @@ pub(in crate::naming) struct ViewUpdater<'a> {
 }
 
 impl ViewUpdater<'_> {
-    /// See [`Registry::edit`].
+    /// Changes the entry of an instance and emits events if readers see a difference; see [`Registry::edit`].
     pub(in crate::naming) fn edit(
         &mut self,
         now_ms: u64,

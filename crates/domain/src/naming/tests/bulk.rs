@@ -36,7 +36,7 @@ fn origin_recovering_during_drop_is_fully_resynced() {
     fill(&mut a, &connection("c"), 3_000);
     send(1, &a, &mut b);
     assert_eq!(b.drop_origin(2, ME), DropProgress::More);
-    // As sent to a peer that has no records yet.
+    // The changes are sent as to a peer that has no records yet.
     assert!(send(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
     while b.drop_origin(4, ME) == DropProgress::More {}
@@ -170,7 +170,7 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     register(&mut a, 0, &connection("d"), "s", 10);
     copy_bucket(1, &a, &mut b, bucket);
     assert_eq!(b.digest_of(ME), Some(a.own_digest()));
-    // Removed before the first page and after the last one, and added anywhere.
+    // Instances are removed before the first page and after the last one, and added anywhere.
     for port in [2, 20, 38] {
         a.deregister_grpc(2, &"c".into(), &service("s"), &at(port));
     }
@@ -181,7 +181,7 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     let mut after = first.next_after().cloned();
     assert!(after.is_some());
     b.replace(3, first).unwrap();
-    // Changed between two pages: before and after the part that was already sent.
+    // Instances change between two pages, both before and after the part that was already sent.
     a.deregister_grpc(4, &"c".into(), &service("s"), &at(1));
     a.deregister_grpc(4, &"c".into(), &service("s"), &at(30));
     let through = a.newest_revision();

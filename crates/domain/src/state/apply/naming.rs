@@ -1,5 +1,5 @@
-//! Applying the naming commands. Their rows are not kept in memory: a command reads earlier rows from the tables, or
-//! from [`RowCache`] if the same range has written or read them.
+//! Applies naming commands. Their rows are not kept in memory: a command reads earlier rows from the tables, or from
+//! [`RowCache`] if the same range of log entries has written or read them.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -23,8 +23,8 @@ use crate::state::outcome::Outcome;
 use crate::state::rows::naming as rows;
 use crate::state::{Feature, OVERRIDE_METADATA_BYTES_MAX, State};
 
-/// Naming rows that the current range has written but not yet committed, or has read, so that each row is looked up
-/// only once. `None` for rows that do not exist.
+/// Naming rows that the current range of log entries has written but not yet committed, or has read, so that each row
+/// is looked up only once. `None` for rows that do not exist.
 #[derive(Debug, Default)]
 pub(super) struct RowCache(BTreeMap<(Table, Vec<u8>), Option<Bytes>>);
 
@@ -60,7 +60,8 @@ impl RowCache {
         }
         for row in tables.scan(table, prefix) {
             let place = (table, row?.0.to_vec());
-            // A key that is in the tables and in `self` was removed by this range: existing ones were found above.
+            // A key that is in the tables and in `self` was removed by the log entries being applied: existing keys
+            // were found above.
             if !self.0.contains_key(&place) {
                 return Ok(true);
             }
@@ -82,7 +83,7 @@ impl RowCache {
 }
 
 impl PendingChanges {
-    /// Reads a row, including changes made by this range.
+    /// Reads a row, including changes made by the log entries being applied.
     pub(super) fn read(&mut self, table: Table, key: Vec<u8>) -> Result<Option<Bytes>, StorageError> {
         self.naming.get(&self.tables, table, key)
     }
@@ -500,7 +501,8 @@ fn write_override(
     Ok(())
 }
 
-/// Whether an instance could stay offline without an override. A copy from a synced registry inherits operator changes.
+/// Whether an instance could stay offline without an override. An instance synced from a remote registry inherits
+/// operator changes.
 fn may_be_stored_disabled(
     pending: &mut PendingChanges,
     service: &ServiceKey,

@@ -87,7 +87,7 @@ impl State {
         Approval::Emergency
     }
 
-    /// Queries users and permissions, including changes made by this range.
+    /// Queries users and permissions, including changes made by the log entries being applied.
     fn query_directory<Answer>(
         &self,
         pending: &PendingChanges,
@@ -99,7 +99,8 @@ impl State {
         }
     }
 
-    /// Queries users and permissions for the checks of a proposal, including changes made by this range.
+    /// Queries users and permissions for the checks of a proposal, including changes made by the log entries being
+    /// applied.
     fn query_approvers<Answer>(
         &self,
         pending: &PendingChanges,
@@ -172,7 +173,8 @@ impl State {
         Ok(Outcome::ProposalDone(proposal.id))
     }
 
-    /// Returns the current version of the config that a change targets, including changes made by this range.
+    /// Returns the current version of the config that a change targets, including changes made by the log entries being
+    /// applied.
     fn current_version(
         &self,
         pending: &PendingChanges,
@@ -545,7 +547,7 @@ fn apply_proposal_edit(
         }
         // The proposal is still open.
         Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
-        // Handled by the caller.
+        // These edits are handled by the caller.
         Edit::Open { .. }
         | Edit::Revise { .. }
         | Edit::Approve { .. }

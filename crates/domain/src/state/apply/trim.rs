@@ -11,7 +11,7 @@ use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_sole_voter, rows};
 pub(in crate::state) struct TrimCursor(Vec<u8>);
 
 impl TrimCursor {
-    /// Must be called for each new history row.
+    /// Moves the cursor back to `day` if it is past that day. Must be called for each new history row.
     pub(super) fn lower_to(&mut self, day: u64) {
         if day.to_be_bytes().as_slice() < self.0.as_slice() {
             self.0 = day.to_be_bytes().to_vec();

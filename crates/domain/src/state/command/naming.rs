@@ -21,7 +21,7 @@ type Pairs = BTreeMap<String, String>;
 pub enum NamingCommand {
     /// Registers a persistent instance or replaces its settings.
     InstancePut {
-        /// The service it belongs to.
+        /// The service of the instance.
         service: ServiceKey,
         /// IP address, port and cluster of the instance.
         endpoint: Endpoint,
@@ -30,7 +30,7 @@ pub enum NamingCommand {
     },
     /// Deregisters a persistent instance.
     InstanceRemove {
-        /// The service it belongs to.
+        /// The service of the instance.
         service: ServiceKey,
         /// IP address, port and cluster of the instance.
         endpoint: Endpoint,
@@ -58,7 +58,7 @@ pub enum NamingCommand {
     ServiceRemove(ServiceKey),
     /// Changes the settings of a cluster. A service without settings gets default ones.
     ClusterPut {
-        /// The service it belongs to.
+        /// The service of the cluster.
         service: ServiceKey,
         /// Name of the cluster.
         cluster: Arc<str>,
@@ -69,9 +69,9 @@ pub enum NamingCommand {
     },
     /// Overrides fields that clients have registered for instances.
     OverridePut {
-        /// The service they belong to.
+        /// The service of the instances.
         service: ServiceKey,
-        /// At most [`NAMING_BATCH_MAX`]. All get the same override.
+        /// The instances, at most [`NAMING_BATCH_MAX`]. All get the same override.
         endpoints: Vec<Endpoint>,
         /// The fields to override.
         patch: OverridePatch,

@@ -74,7 +74,7 @@ fn sole_voter_rebuilds_corrupted_heads() {
         }
         node.state_mut().reload().expect("loads");
         assert_eq!(node.reader().config_count(), CONFIGS - CONFIGS.div_ceil(3));
-        // An earlier day, so that the day of each head matters.
+        // Publish on an earlier day, so that the day of each head matters.
         publish_all(&mut node, &mut log, 0);
         let scan = |table| node.state().tables().scan(table, &[]);
         let rows = scan(rows::HISTORY).chain(scan(rows::HISTORY_DAYS));

@@ -182,7 +182,8 @@ fn member_removal_closes_session_permanently() {
     assert_eq!(outcomes[0], Outcome::SessionOpened);
     assert_eq!(outcomes[2..], [Outcome::Unknown; 3]);
     assert_eq!(content(&node), b"mine");
-    // After the node was added again, it opens a session with a later boot. The closed session stays closed.
+    // After the node was added again, it opens a session with a higher start counter (`boot`). The closed session stays
+    // closed.
     let mut node = node.restart(&log);
     let entries = [
         configure(&mut log, &[1, 2]),

@@ -90,7 +90,7 @@ fn incremental_digest_matches_full_recomputation() {
             panic!("three")
         };
         assert_eq!(one, all, "seed {seed}");
-        // A restart discards the earlier points.
+        // A restart discards the earlier digests.
         assert!(!cut.is_empty() && cut.iter().all(|(index, point)| one.get(index) == Some(point)));
     }
 }

@@ -200,7 +200,7 @@ fn rows_expire_by_day_in_bounded_steps() {
             other => panic!("{other:?}"),
         }
     }
-    // Days 0 to 2 of both configs. The cutoff is within day 3, whose rows are kept.
+    // The trim removes days 0 to 2 of both configs. The cutoff is within day 3, whose rows are kept.
     assert_eq!(trimmed, 6);
     assert_eq!(contents(&node), ["4", "3", "2"]);
     assert!(

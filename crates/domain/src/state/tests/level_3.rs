@@ -19,7 +19,7 @@ const SAMPLE_CONTENTS: [&str; 3] = ["one", "two", "three"];
 /// A time in the year 2096, so that no proposal becomes due while a server applies the log.
 const FAR_FUTURE_MS: i64 = 4_000_000_000_000;
 
-/// The next entry. It refers to the proposals and resources of `node`, so that most commands succeed.
+/// Generates the next entry. It refers to the proposals and resources of `node`, so that most commands succeed.
 pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
     let command = match random.below(12) {
         0..=1 => Command::Access(Box::new(access(random))),
@@ -80,7 +80,7 @@ fn access(random: &mut Random) -> access::Edit {
     }
 }
 
-/// Changes of one or two configs.
+/// Generates changes of one or two configs.
 fn steps(random: &mut Random) -> Vec<Step> {
     let names = &["guarded", "free"][random.below(2) as usize..];
     let step = |name: &&str| {

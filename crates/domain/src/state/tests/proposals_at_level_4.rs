@@ -20,7 +20,7 @@ use crate::state::{Author, Command, Outcome, ProposalEdit};
 struct Cluster(Node, Log);
 
 impl Cluster {
-    /// Changes of the config `a` need one approval.
+    /// Creates a cluster at this feature level in which changes of the config `a` need one approval.
     fn at(level: u32) -> Cluster {
         let (node, log) = node_with_rule_at_level(level);
         Cluster(node, log)

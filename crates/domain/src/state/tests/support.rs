@@ -75,7 +75,7 @@ pub(super) fn put_without_md5() -> wire::envelope::Command {
     })
 }
 
-/// Returns the session for this boot of a node.
+/// Returns the session ID for one run of a node, identified by its start counter `boot`.
 pub(super) fn session(node: u64, boot: u64) -> OperationId {
     OperationId {
         node: NodeId(node),

@@ -14,7 +14,7 @@ const DAY_MS: i64 = 86_400_000;
 /// Generates commands from a small set of names and contents, so that commands interact.
 pub(super) struct Workload {
     pub(super) random: Random,
-    /// Advances by up to half a day per command, and sometimes goes back.
+    /// Simulated time. It advances by up to half a day per command, and sometimes goes back.
     now_ms: i64,
 }
 
@@ -159,7 +159,7 @@ impl Workload {
                     counter: *counter,
                     ..session(node, sessions.boots[node as usize])
                 };
-                // Sometimes out of order, because forwarded proposals can overtake one another.
+                // Operations are sometimes out of order, because forwarded proposals can overtake one another.
                 let operation = match operation.counter > 3 && self.random.once_in(5) {
                     true => OperationId {
                         counter: operation.counter - 2,
@@ -178,7 +178,7 @@ impl Workload {
     }
 }
 
-/// The newest boot number and counter by node ID.
+/// The newest start counter (`boot`) and operation counter of each node, by node ID.
 #[derive(Default)]
 pub(super) struct Sessions {
     boots: [u64; 4],

@@ -577,7 +577,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// `!`, `!!` or `!name!`.
+    /// Scans a tag handle: `!`, `!!` or `!name!`.
     fn tag_handle(&mut self) -> Result<Span> {
         let begin = self.at;
         let is_begun = self.char(0) == '!';

@@ -50,7 +50,7 @@ fn corrupt_calls_and_replies_are_rejected_without_panic() {
 #[test]
 fn unknown_call_is_distinguished_from_malformed_call() {
     assert_eq!(Call::decode(&[]), Err(CallDecodeError::Unknown));
-    // Field 99, empty.
+    // An unknown protobuf field (number 99) with an empty value.
     assert_eq!(Call::decode(&[0x9a, 0x06, 0x00]), Err(CallDecodeError::Unknown));
     assert_eq!(
         CallReply::decode(&[0x9a, 0x06, 0x00]),

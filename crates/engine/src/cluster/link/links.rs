@@ -75,7 +75,7 @@ pub struct LinkView {
     pub peer: NodeId,
     /// The ID of the link.
     pub id: LinkId,
-    /// See [`Link::waiting_bytes`].
+    /// Size of the frames that are queued but not yet written, in bytes. See `Link::queued_bytes`.
     pub waiting_bytes: usize,
 }
 
@@ -165,7 +165,7 @@ impl Links {
         (request, mut respond): Exchange,
     ) {
         let hub = &*self.0;
-        // Both are read before responding, because the caller sends nothing until it has the response.
+        // Both values are read before responding, because the caller sends nothing until it has the response.
         let epoch = hub.epoch(kind);
         let Some(peer) = hub.caller(&from) else {
             return reject_link(respond);

@@ -32,7 +32,7 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
         // Read before the peer can send anything, as `Links::reset` requires.
         let epoch = hub.epoch(kind);
         match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_TIMEOUT).await {
-            // Lanes to the same peer log the reason.
+            // The raft connections to the same peer already log the reason.
             Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => run_outbound_link(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
         }

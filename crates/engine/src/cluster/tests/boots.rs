@@ -39,7 +39,8 @@ async fn copy_is_rejected_while_original_responds() {
     let node = TestNode::start(1);
     let original = Shutdown::new();
     let _connection = connect_authenticated(&node, &process(5, 0xa), &original).await;
-    // A copy that was started later can have a higher boot number, but is still rejected.
+    // A process that was started later on a copy of the data directory can have a higher boot number, but is still
+    // rejected.
     for copy in [process(5, 0xb), process(6, 0xb), process(4, 0xb)] {
         let refused = rejection_for(&node, &copy).await;
         assert!(
@@ -80,8 +81,8 @@ async fn restarted_node_is_accepted_and_stale_copy_is_rejected() {
     assert_eq!(rejection_for(&node, &process(7, 0xd)).await, None);
 }
 
-/// A copy made before the other members joined does not know them, so it only learns of the problem when they connect
-/// to it.
+/// A node that runs on a copy of its data directory from before the other members joined does not know them, so it only
+/// learns of the problem when they connect to it.
 #[tokio::test]
 async fn node_on_stale_copy_is_notified_by_callers() {
     let (member, mut setup) = (TestNode::start(1), TestNodeConfig::new(2));

@@ -191,7 +191,7 @@ async fn newer_link_replaces_older_link() {
     assert_eq!(older_link.send(Bytes::new()), Err(FrameRejected));
 }
 
-/// Only the member with the lower id may open a link.
+/// Only the member with the lower ID may open a link.
 #[tokio::test]
 async fn only_member_with_lower_id_may_open_link() {
     let node = node_with_unreachable_member(&identity(1)).await;

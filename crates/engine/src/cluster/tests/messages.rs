@@ -80,7 +80,7 @@ async fn large_proposal_batch_is_split_into_several_messages() {
     assert!(received == proposals);
 }
 
-/// The snapshot lane connects on demand. After a failed attempt, the next message must trigger a retry.
+/// The connection for snapshots is opened on demand. After a failed attempt, the next message must trigger a retry.
 #[tokio::test]
 async fn snapshot_reaches_member_after_outage() {
     let first = TestNode::start(1);

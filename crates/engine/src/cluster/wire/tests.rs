@@ -145,7 +145,7 @@ fn excessive_value_count_is_rejected_before_parsing() {
 /// A newer version may send messages that this one does not know; they must not be treated as corruption.
 #[test]
 fn unknown_kinds_are_distinguished_from_corruption() {
-    // Field 99, a length-delimited body; and no body at all.
+    // Two unknown messages: one whose body is the unknown length-delimited field 99, and one without a body.
     let head = pb::Message {
         sender_id: 1,
         ..Default::default()

@@ -18,9 +18,9 @@ struct RestoringClient {
     place: usize,
     node: u64,
     connection: Arc<str>,
-    /// When it subscribes to the next service.
+    /// Time at which the client subscribes to the next service.
     next_ms: u64,
-    /// When it registers its instance.
+    /// Time at which the client registers its instance.
     registers_ms: u64,
 }
 
@@ -91,7 +91,8 @@ impl World {
         }
     }
 
-    /// False once the client has registered.
+    /// Advances a client that restores its subscriptions and then registers. Returns false once the client has
+    /// registered.
     fn restore(&mut self, client: &mut RestoringClient) -> bool {
         if self.now_ms >= client.registers_ms {
             self.clients[client.place].way = ClientTransport::Connected { to: None, next_ms: 0 };

@@ -7,7 +7,7 @@ use crate::follow::{InstanceOrigin, Registered, RemoteInstance, RemoteService};
 use crate::model::Endpoint;
 use crate::naming::{Instance, InstanceOverride};
 
-/// The metadata key that marks a copy.
+/// The metadata key that marks an instance registered by the sync worker.
 pub(super) const COPY_MARKER_KEY: &str = "mark";
 /// Delay until a change appears in lists, in milliseconds.
 const LIST_DELAY_MS: u64 = 500;
@@ -36,7 +36,8 @@ pub(super) struct Record {
 
 #[derive(Debug, Default)]
 pub(super) struct Nacos {
-    /// Since version 2, each client has its own record, and edits are stored separately.
+    /// Whether the server behaves like Nacos 2 and later: each client has its own record, and operator edits are stored
+    /// separately.
     pub(super) keeps_edits: bool,
     pub(super) now_ms: u64,
     pub(super) records: BTreeMap<(Endpoint, Client), Record>,
@@ -159,7 +160,7 @@ impl Nacos {
         self.now_ms <= record.registered_ms + LIST_DELAY_MS
     }
 
-    /// Whether an edit ends about now although its instance is registered.
+    /// Whether an operator edit expires at about this time although its instance is registered.
     pub(super) fn loses_edit(&self, endpoint: &Endpoint) -> bool {
         let since_ms = self.doubled.get(endpoint).map(|ms| self.now_ms - ms);
         since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
