@@ -162,7 +162,15 @@ impl Follower {
         for (service, plan) in plans {
             let (mut failure, mut staying) = (None, Vec::new());
             for write in &plan.writes {
-                if let Err(error) = isolate_failure(self.send(client, product, service, write).await)? {
+                let result = self.send(client, product, service, write).await;
+                // A write that timed out may still take effect.
+                let now_ms = self.now_ms();
+                if write.target == WriteTarget::Persistent
+                    && let Some(state) = self.memory().services.get_mut(service)
+                {
+                    state.record_write_sent(now_ms, &write.endpoint);
+                }
+                if let Err(error) = isolate_failure(result)? {
                     staying.extend((write.verb == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
                 }

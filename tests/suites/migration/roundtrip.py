@@ -7,7 +7,7 @@ from pathlib import Path
 
 from commands import must
 from faults.relay import Relay
-from faults.scene import until
+from faults.scene import IP, until
 from nodes import Cluster, Said
 from registry import GROUP, Registry, wait
 from workload import SERVICE, Workload
@@ -16,10 +16,6 @@ from workload import SERVICE, Workload
 CONSTANT_CONFIGS = 200
 CONSTANT_INSTANCES = 80
 INSTANCES_PER_SERVICE = 10
-# The mock does not check the health of this address. Otherwise all constant instances become unhealthy, and the first
-# comparison takes several seconds to store that.
-# NOTE: `follow` can undo the deletion of a new instance during such a slow comparison. 127.0.0.1 reproduces that bug.
-CONSTANT_IP = "127.0.0.2"
 
 
 class RoundTrip:
@@ -63,7 +59,8 @@ class RoundTrip:
             # An export lists the whole service for each instance, so one large service would be slow.
             service = SERVICE if port <= INSTANCES_PER_SERVICE else f"constant-{(port - 1) // INSTANCES_PER_SERVICE}"
             key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": service}
-            self.nacos.ask("POST", "/v1/ns/instance", None, **key, ip=CONSTANT_IP, port=port, ephemeral=False)
+            # The port is closed. Storing the failed health checks makes the first pass of `follow` slow.
+            self.nacos.ask("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)
 

@@ -191,6 +191,11 @@ impl InstanceMerge {
         Some(attempt)
     }
 
+    /// Restarts the wait for confirmation, because the planned write was only sent now.
+    pub(super) fn record_write_sent(&mut self, now_ms: u64) {
+        self.sent_ms = now_ms;
+    }
+
     /// Returns the remote writes that are not confirmed yet.
     pub(super) fn unconfirmed_writes(&self) -> &[Arc<Instance>] {
         &self.sent

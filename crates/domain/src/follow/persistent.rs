@@ -68,6 +68,12 @@ impl PersistentPairs {
         }
     }
 
+    pub(super) fn record_write_sent(&mut self, now_ms: u64, endpoint: &Endpoint) {
+        if let Some(pair) = self.0.get_mut(endpoint) {
+            pair.link.record_write_sent(now_ms);
+        }
+    }
+
     pub(super) fn record_deregistration(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.0.entry(endpoint.clone()).or_default().deregistered_ms = Some(now_ms);
     }

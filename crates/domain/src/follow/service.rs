@@ -76,6 +76,12 @@ impl ServiceSyncState {
         }
     }
 
+    /// Records when the planned write of a persistent instance was sent. A slow pass sends it long after planning. If
+    /// the write were forgotten before it is listed, it would count as a new remote instance and undo a local deletion.
+    pub fn record_write_sent(&mut self, now_ms: u64, endpoint: &Endpoint) {
+        self.persistent.record_write_sent(now_ms, endpoint);
+    }
+
     /// Records that a persistent instance was deregistered remotely. It stays listed for a short time.
     pub fn record_deregistration(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.persistent.record_deregistration(now_ms, endpoint);

@@ -153,6 +153,29 @@ fn persistent_instance_disabled_before_first_sync_stays_disabled() {
 }
 
 #[test]
+fn write_sent_late_does_not_undo_local_deletion() {
+    let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
+    let mut state = ServiceSyncState::default();
+    here.persistent.insert(endpoint(), registered(true, &[]));
+    assert_eq!(plan(&mut state, &there, &here).writes.len(), 1);
+    here.persistent.clear();
+    state.record_write_sent(60_000, &endpoint());
+    let mut compare = |now_ms, there: &RemoteService| {
+        state.compare(Comparison {
+            now_ms,
+            there,
+            here: &here,
+            rules: SyncRules::default(),
+        })
+    };
+    // The first list after the write does not contain the instance yet.
+    assert_eq!(compare(60_010, &there).stored.len(), 0);
+    there.persistent.insert(endpoint(), registered(true, &[]));
+    let plan = compare(61_000, &there);
+    assert_eq!((plan.stored.len(), plan.removed.len()), (0, 1));
+}
+
+#[test]
 fn remote_health_change_of_persistent_instance_is_copied() {
     let (mut there, mut here, mut memory) = (
         RemoteService::default(),
