@@ -208,7 +208,7 @@ const OS_SPECIFIC_PATTERNS: &[&str] = &[
     "sd_notify::",
     "set_reuse",
     "set_tcp_quickack",
-    "set_tcp_user_timeout",
+    ".set_tcp_user_timeout",
     "(unix)",
     "(windows)",
     "target_os",

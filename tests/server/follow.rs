@@ -151,7 +151,10 @@ async fn configs_sync_in_both_directions() {
     request(&door, "PUT", &format!("{ROUTE}?action=pause")).await;
     let finish = format!("DELETE {ROUTE} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     let refused = door.raw(&finish).await.body;
-    assert!(refused.contains("sync: paused"), "{refused}");
+    assert!(
+        refused.contains(r#""service":"copying","who":"paused"#),
+        "{refused}"
+    );
     request(&door, "PUT", &format!("{ROUTE}?action=resume")).await;
     request(&door, "DELETE", ROUTE).await;
     until("nothing is followed", async || status(&door).await.is_null()).await;

@@ -168,8 +168,8 @@ mod tests {
         }
         assert!(gauge.is_exceeded());
         let wanted = [
-            "from day 2 to day 3, most of all 300 MiB on day 3, with a limit of 150 MiB",
-            "from day 5 to day 5, most of all 200 MiB on day 5, with a limit of 150 MiB",
+            "from day 2 to day 3, at worst 300 MiB on day 3, with a limit of 150 MiB",
+            "from day 5 to day 5, at worst 200 MiB on day 5, with a limit of 150 MiB",
         ];
         assert_eq!(gauge.violations(), wanted);
     }

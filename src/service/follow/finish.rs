@@ -31,8 +31,8 @@ use engine::error::Error;
 const QUERY_CONCURRENCY: usize = 16;
 /// Time after which a write is visible in the lists of Nacos.
 const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
-/// The reason why a paused sync cannot be finished.
-const PAUSED: &str = "sync: paused, so the two registries may differ; resume it first";
+/// The reason why a paused sync cannot be finished. The word before the colon is a released JSON value.
+const PAUSED: &str = "copying: paused, so the two registries may differ; resume it first";
 
 /// An application that still uses the remote registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -77,7 +77,7 @@ impl Follow {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
-        let standstill = (seconds > 0).then(|| format!("sync: stalled for {seconds} s"));
+        let standstill = (seconds > 0).then(|| format!("copying: stalled for {seconds} s"));
         // During a live migration, anything that was not copied differs, even if no check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
         let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED.to_owned());

@@ -89,7 +89,7 @@ fn listeners_shows_watching_client() {
         .run("config listeners a")
         .assert_exit(0, "has no listeners");
     std::thread::scope(|scope| {
-        scope.spawn(|| server.ok("config watch a --count 2"));
+        scope.spawn(|| server.ok("config watch a --count 1"));
         while server.json("config listeners a")["current"] != 1 {
             std::thread::sleep(std::time::Duration::from_millis(50));
         }

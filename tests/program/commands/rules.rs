@@ -21,7 +21,9 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let (mut found, mut open) = (Vec::new(), vec![String::new()]);
     while let Some(command) = open.pop() {
         let mut asked = std::process::Command::new(program());
-        let help = output(asked.env_clear().args(command.split_whitespace()).arg("-h"));
+        // The short help of the program itself lists the commands in groups.
+        let flag = if command.is_empty() { "--help" } else { "-h" };
+        let help = output(asked.env_clear().args(command.split_whitespace()).arg(flag));
         let help = String::from_utf8(help.stdout).expect("text");
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
         // A line with deeper indentation continues a description.
@@ -72,6 +74,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config get nosuch", "nosuch"),
     ("config put a nosuch", "nosuch"),
     ("config propose a nosuch", "nosuch"),
+    ("config listeners nosuch", "nosuch"),
     ("config proposals 9", "proposal"),
     ("config approve 9 --revision 1", "proposal"),
     ("config reject 9", "proposal"),

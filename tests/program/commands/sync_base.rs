@@ -99,7 +99,7 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
         .collect();
     assert_eq!(
         conflicts,
-        ["conflict, changed on both sides: public/DEFAULT_GROUP/e"]
+        ["conflict (changed on both sides): public/DEFAULT_GROUP/e"]
     );
 
     // The sync base (the last common state) outlives the sync task.

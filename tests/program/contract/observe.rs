@@ -229,16 +229,21 @@ pub(super) fn help_of_all_commands(program: &Path) -> Vec<(String, String)> {
 /// Returns the arguments in a help text that have a one-word default. Longer defaults are descriptions.
 pub(super) fn defaults(help: &str) -> Vec<(&str, &str)> {
     let (mut argument, mut found) = ("", Vec::new());
-    for line in help.lines() {
+    let mut lines = help.lines().peekable();
+    while let Some(line) = lines.next() {
         let mut words = line.split_whitespace().take(2);
         if line.len() - line.trim_start().len() <= 6 {
             argument = words
                 .find(|word| word.starts_with("--") || word.starts_with(['[', '<']))
                 .unwrap_or_default();
         }
-        let default = line
-            .split_once("[default: ")
-            .and_then(|(_, rest)| rest.split_once(']'));
+        // The value may be wrapped onto the next line.
+        let wrapped = lines
+            .peek()
+            .filter(|_| line.ends_with("[default:"))
+            .map(|next| next.trim_start());
+        let rest = line.split_once("[default: ").map(|(_, rest)| rest).or(wrapped);
+        let default = rest.and_then(|rest| rest.split_once(']'));
         found.extend(
             default
                 .filter(|(default, _)| !default.contains(' '))

@@ -32,8 +32,8 @@ cluster 000000000000000000000000000000ab: leader node 1, term 7, committed 40
 
 ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 1   node-1:9848  leader    7     41    40         40       0    ok     ok
-2   node-2:9848  follower  7     41    40         38       2    ample  ok
-3   node-3:9848  follower  7     41    40         37       3    ample  ok
+2   node-2:9848  follower  7     41    40         38       2    ok     ok
+3   node-3:9848  follower  7     41    40         37       3    ok     ok
 "
     );
     assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 0);
