@@ -332,7 +332,7 @@ mod tests {
 
     #[test]
     fn messages_match_recorded_nacos_responses() {
-        let missing = v1(&Error::missing("dataId"));
+        let missing = v1(&Error::missing_parameter("dataId"));
         let text = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         assert_eq!(
             missing,
@@ -420,9 +420,9 @@ mod tests {
         assert_eq!(v1(&Error::Indeterminate(text())).status, 504);
         assert_eq!(v2(&Error::Indeterminate(text())).status, 504);
         for error in [Error::Unavailable(text()), Error::Overloaded(text())] {
-            assert!(error.retryable());
+            assert!(error.is_retryable());
             assert_eq!(status(&error), 503);
         }
-        assert!(!Error::Indeterminate(text()).retryable());
+        assert!(!Error::Indeterminate(text()).is_retryable());
     }
 }

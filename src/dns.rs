@@ -22,7 +22,7 @@ use domain::naming::Host;
 use engine::metrics::{self, DnsOutcome};
 use engine::settings;
 use engine::shutdown::Shutdown;
-use engine::zone::{Lookup, Scratch, Transport, Zone};
+use engine::zone::{Lookup, ResponseBuffers, Transport, Zone};
 
 /// Delay after a socket error that may persist, such as running out of file descriptors or memory.
 const SOCKET_ERROR_DELAY: Duration = Duration::from_millis(10);
@@ -54,7 +54,7 @@ impl DnsPort {
     pub(crate) async fn check(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
         drop(bind(settings.address).await?);
         let own = settings.address.ip();
-        let known = Host::parse(address::split(node_address).0).filter(|_| own.is_unspecified());
+        let known = Host::parse(address::split_host_port(node_address).0).filter(|_| own.is_unspecified());
         Ok(DnsPort {
             address: settings.address,
             zone: Zone::new(
@@ -110,16 +110,16 @@ async fn bind(address: SocketAddr) -> io::Result<(UdpSocket, TcpListener)> {
 }
 
 impl DnsResponder {
-    fn has_pressure(&self) -> bool {
-        self.services.clients.admission.has_pressure()
+    fn is_node_overloaded(&self) -> bool {
+        self.services.clients.admission.is_overloaded()
     }
 
-    fn answer(
+    fn build_response(
         &self,
         message: &[u8],
         asker: IpAddr,
         transport: Transport<'_>,
-        scratch: &mut Scratch,
+        scratch: &mut ResponseBuffers,
     ) -> DnsOutcome {
         let dns = self.services.naming.dns.as_ref();
         let look_up = |name: &str| dns.map_or(Lookup::Unavailable, |dns| dns.look_up(name));

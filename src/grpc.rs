@@ -51,7 +51,7 @@ mod session;
 mod stream;
 mod unsupported;
 
-pub use connection::{Client, Connections, Setup};
+pub use connection::{Client, ClientSetup, Connections};
 pub use gateway::{Gateway, counters};
 pub use push::PushError;
 

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use cli::{Dev, Start, report_failure};
+use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
 use engine::settings::{Loaded, Settings};
@@ -33,16 +33,16 @@ static ALLOCATOR_SETTINGS: &[u8; 71] =
 fn main() -> ExitCode {
     platform::raise_open_file_limit();
     match cli::start() {
-        Start::Server(loaded) => serve(*loaded, run),
-        Start::Dev(loaded, dev) => {
+        StartupAction::Server(loaded) => serve(*loaded, run),
+        StartupAction::Dev(loaded, dev) => {
             let code = serve(*loaded, async |_| {
                 run_dev(&dev)
                     .await
                     .map_or_else(report_failure, |()| ExitCode::SUCCESS)
             });
-            dev.delete().map_or_else(report_failure, |()| code)
+            dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
-        Start::End(code) => code,
+        StartupAction::End(code) => code,
     }
 }
 
@@ -116,7 +116,7 @@ async fn run(settings: Settings) -> ExitCode {
 }
 
 /// Runs the server of `rnacos dev`. It is never repaired, because its data is discarded.
-async fn run_dev(dev: &Dev) -> Result<(), String> {
+async fn run_dev(dev: &DevServer) -> Result<(), String> {
     let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
     // Not cancelled: a startup thread could recreate the directory after it was deleted.
@@ -124,7 +124,7 @@ async fn run_dev(dev: &Dev) -> Result<(), String> {
     let ready = async {
         let prepared = server.prepared().await;
         prepared.map_err(|error| error.to_string())?;
-        dev.announce(settings, server.http_address()).await
+        dev.load_and_print_address(settings, server.http_address()).await
     };
     let used = async {
         tokio::select! {

@@ -88,10 +88,10 @@ impl Server {
         let (ports, listener) = Ports::open(&mut settings).await?;
         let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
-        let forming = start::data_dir::form(&settings, &token, listener, level, &ports.startup);
-        let (folder, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
+        let forming = start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);
+        let (dir, listener) = ports.serve_probes_during(Box::pin(forming)).await?;
         let (opened, state, reader) = ports
-            .serve_probes_during(start::data_dir::load(folder, &settings, level))
+            .serve_probes_during(start::data_dir::load(dir, &settings, level))
             .await?;
         let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
 
@@ -100,13 +100,13 @@ impl Server {
         connections.load_quarantined_logs().await;
         let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity);
         let observers = ports.serve_probes_during(observers).await?;
-        let door = connections.connect(&observers.discovery);
+        let server = connections.connect(&observers.discovery);
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
         let (core, handle, inbox) = Node::start(core)?;
         let (writer, peers) = (core.log_metrics(), &connections.peers);
         peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
-        drop(node.spawn(engine::urgent::urgent(Box::pin(core.run()))));
+        drop(node.spawn(engine::urgent::run_urgent(Box::pin(core.run()))));
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
@@ -121,13 +121,13 @@ impl Server {
             writer,
             stopping: &clients,
         };
-        let services = start::wiring::services(&foundation, company);
+        let services = start::wiring::build_services(&foundation, company);
         peers.attach_services(&services);
         let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
         let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.watch_for_changes(&clients);
-        listener.serve(Some(door), gateway.clone(), counters, &clients, &network);
+        listener.serve(Some(server), gateway.clone(), counters, &clients, &network);
         let is_repair_due = ports
             .serve_probes_during(start::wiring::start(&services, &foundation, committed))
             .await?;
@@ -145,7 +145,7 @@ impl Server {
             verifier: reader.verifier().clone(),
             reader: Arc::downgrade(&reader),
             is_repair_due,
-            old_copy: connections.peers.old_copy(),
+            old_copy: connections.peers.watch_stale_data_dir(),
             removed,
             clients,
             node,
@@ -184,7 +184,7 @@ impl Server {
     #[doc(hidden)]
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
-            let directory = reader.access();
+            let directory = reader.access_directory();
             let has_logins = directory.is_initialized() && directory.secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
@@ -235,9 +235,9 @@ impl Server {
     /// The directory cannot be written. Other nodes still reject this node as long as they remember its later boot.
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
-        self.end().await;
-        let folder = start::data_dir::relock(&settings).await?;
-        Ok(blocking(move || folder.mark_old_copy(seen)).await??)
+        self.shut_down_components().await;
+        let dir = start::data_dir::relock(&settings).await?;
+        Ok(run_blocking(move || dir.mark_as_stale_copy(seen)).await??)
     }
 
     /// Completes when this member has a corrupt table and the cluster can tolerate its absence, for [`Server::repair`].
@@ -260,7 +260,7 @@ impl Server {
             return false;
         }
         // A sole voter also verifies its tables, so that its log output names the corrupt file.
-        let is_damaged = blocking(move || !verifier.verify_now().damage().is_empty()).await;
+        let is_damaged = run_blocking(move || !verifier.verify_now().corruption_messages().is_empty()).await;
         is_damaged.unwrap_or(false)
             && status
                 .raft
@@ -277,7 +277,7 @@ impl Server {
     pub async fn repair(self) -> anyhow::Result<()> {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
-        self.end().await;
+        self.shut_down_components().await;
         start::data_dir::open(start::data_dir::relock(&settings).await?, &settings, true)
             .await
             .map(drop)
@@ -289,10 +289,10 @@ impl Server {
     /// The service manager is notified, and kills the process if it does not exit by itself.
     pub async fn stop(self) -> bool {
         start::service_manager::notify_stopping();
-        self.end().await
+        self.shut_down_components().await
     }
 
-    async fn end(self) -> bool {
+    async fn shut_down_components(self) -> bool {
         let Server {
             handle,
             clients,
@@ -316,9 +316,9 @@ impl Server {
             }
         }
         clients.begin();
-        let answered = clients.drained(shutdown_timeout).await;
+        let answered = clients.wait_for_tasks(shutdown_timeout).await;
         node.begin();
-        let stopped = node.drained(shutdown_timeout).await;
+        let stopped = node.wait_for_tasks(shutdown_timeout).await;
         let closing = tokio::task::spawn_blocking(move || discovery.close());
         if !matches!(tokio::time::timeout(shutdown_timeout, closing).await, Ok(Ok(()))) {
             tracing::warn!(
@@ -326,7 +326,7 @@ impl Server {
             );
         }
         network.begin();
-        let hung_up = network.drained(shutdown_timeout).await;
+        let hung_up = network.wait_for_tasks(shutdown_timeout).await;
         if !(answered && stopped && hung_up) {
             tracing::warn!(answered, stopped, hung_up, "graceful shutdown timed out");
         }
@@ -351,7 +351,7 @@ fn core_parts(
         writer: opened.writer,
         snapshots: opened.snapshots,
         state,
-        transport: connections.for_core(),
+        transport: connections.consensus_transport(),
         compact_every_bytes: tuning.compact_every_bytes,
         on_change: observers.on_change(),
         shutdown: node.clone(),
@@ -359,7 +359,7 @@ fn core_parts(
 }
 
 /// Runs blocking work, such as disk access, on a thread of its own.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> anyhow::Result<T> {
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work)
         .await
         .context("a server thread panicked")

@@ -37,5 +37,5 @@ pub mod undo;
 pub mod webhooks;
 
 pub use self::base::caller::Caller;
-pub use self::base::shared::Shared;
-pub use self::services::{Migration, Naming, Operation, Services};
+pub use self::base::shared::SharedDependencies;
+pub use self::services::{MigrationServices, NamingServices, OperationalServices, Services};

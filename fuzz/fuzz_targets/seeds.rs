@@ -8,10 +8,10 @@ use rnacos_fuzz::targets::TARGETS;
 
 fn main() -> io::Result<()> {
     for target in TARGETS {
-        let folder = corpus_directory(target.name);
-        fs::create_dir_all(&folder)?;
+        let dir = corpus_directory(target.name);
+        fs::create_dir_all(&dir)?;
         for (name, data) in (target.seeds)() {
-            fs::write(folder.join(name), data)?;
+            fs::write(dir.join(name), data)?;
         }
     }
     Ok(())

@@ -10,25 +10,25 @@ pub struct CountingAllocator;
 thread_local! {
     /// Bytes allocated minus bytes freed by this thread. Negative if it frees memory that other threads have
     /// allocated.
-    static NOW: Cell<isize> = const { Cell::new(0) };
-    /// Maximum of `NOW` since [`peak`] began.
-    static PEAK: Cell<isize> = const { Cell::new(0) };
+    static ALLOCATED_BYTES: Cell<isize> = const { Cell::new(0) };
+    /// Maximum of `ALLOCATED_BYTES` since [`measure_peak_memory`] began.
+    static PEAK_BYTES: Cell<isize> = const { Cell::new(0) };
 }
 
 /// Returns the result of `work`, and its peak memory usage in bytes above the usage at the start.
-pub fn peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
-    let before = NOW.get();
-    let outer = PEAK.replace(before);
+pub fn measure_peak_memory<T>(work: impl FnOnce() -> T) -> (T, usize) {
+    let before = ALLOCATED_BYTES.get();
+    let outer = PEAK_BYTES.replace(before);
     let result = work();
-    let most = PEAK.get();
+    let most = PEAK_BYTES.get();
     // An outer measurement must include this maximum, too.
-    PEAK.set(most.max(outer));
+    PEAK_BYTES.set(most.max(outer));
     (result, most.saturating_sub(before).unsigned_abs())
 }
 
 /// Runs `work` and panics if its peak memory usage exceeds `bytes_max`.
-pub fn bounded<T>(what: &str, bytes_max: usize, work: impl FnOnce() -> T) -> T {
-    let (result, bytes) = peak(work);
+pub fn assert_memory_limit<T>(what: &str, bytes_max: usize, work: impl FnOnce() -> T) -> T {
+    let (result, bytes) = measure_peak_memory(work);
     assert!(
         bytes <= bytes_max,
         "{what}: held {bytes} bytes, {bytes_max} are allowed"
@@ -37,11 +37,11 @@ pub fn bounded<T>(what: &str, bytes_max: usize, work: impl FnOnce() -> T) -> T {
 }
 
 /// Counts `bytes` as allocated. During thread teardown the counter no longer exists, and nothing is counted.
-fn count(bytes: isize) {
-    let _ = NOW.try_with(|now| {
+fn record_allocation(bytes: isize) {
+    let _ = ALLOCATED_BYTES.try_with(|now| {
         let held = now.get() + bytes;
         now.set(held);
-        let _ = PEAK.try_with(|peak| peak.set(peak.get().max(held)));
+        let _ = PEAK_BYTES.try_with(|peak| peak.set(peak.get().max(held)));
     });
 }
 
@@ -53,27 +53,27 @@ fn count(bytes: isize) {
 // thread-local numbers and allocates nothing.
 unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count(layout.size() as isize);
+        record_allocation(layout.size() as isize);
         // SAFETY: the caller fulfils the contract of `alloc`.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        count(layout.size() as isize);
+        record_allocation(layout.size() as isize);
         // SAFETY: the caller fulfils the contract of `alloc_zeroed`.
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        count(-(layout.size() as isize));
+        record_allocation(-(layout.size() as isize));
         // SAFETY: the caller fulfils the contract of `dealloc`.
         unsafe { System.dealloc(pointer, layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
         // Both blocks exist while the content is copied.
-        count(bytes as isize);
-        count(-(layout.size() as isize));
+        record_allocation(bytes as isize);
+        record_allocation(-(layout.size() as isize));
         // SAFETY: the caller fulfils the contract of `realloc`.
         unsafe { System.realloc(pointer, layout, bytes) }
     }
@@ -85,14 +85,14 @@ mod tests {
 
     #[test]
     fn peak_usage_is_reported() {
-        let (kept, bytes) = peak(|| {
+        let (kept, bytes) = measure_peak_memory(|| {
             drop(vec![0u8; 10_000]);
             vec![0u8; 4_000]
         });
         assert_eq!((kept.len(), bytes), (4_000, 10_000));
-        let (inner, outer) = peak(|| {
+        let (inner, outer) = measure_peak_memory(|| {
             drop(vec![0u8; 7_000]);
-            peak(|| drop(vec![0u8; 3_000])).1
+            measure_peak_memory(|| drop(vec![0u8; 3_000])).1
         });
         assert_eq!((inner, outer), (3_000, 7_000));
     }

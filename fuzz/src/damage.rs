@@ -33,13 +33,13 @@ impl Damage {
         }
         Some(match input.u8() % 4 {
             0 | 1 => Damage::Flip {
-                bit: input.below(length) * 8 + input.below(8),
+                bit: input.number_below(length) * 8 + input.number_below(8),
             },
             2 => Damage::Zero {
-                sector: input.below(length.div_ceil(SECTOR_BYTES)),
+                sector: input.number_below(length.div_ceil(SECTOR_BYTES)),
             },
             _ => Damage::Cut {
-                length: input.below(length),
+                length: input.number_below(length),
             },
         })
     }

@@ -57,7 +57,7 @@ impl<'a> Input<'a> {
     }
 
     /// Reads a byte, and returns true if it is odd.
-    pub fn flag(&mut self) -> bool {
+    pub fn read_bool(&mut self) -> bool {
         self.u8() & 1 == 1
     }
 
@@ -67,7 +67,7 @@ impl<'a> Input<'a> {
     }
 
     /// Returns a number below `bound`, which must not be 0.
-    pub fn below(&mut self, bound: usize) -> usize {
+    pub fn number_below(&mut self, bound: usize) -> usize {
         match bound {
             0..=0x100 => usize::from(self.u8()) % bound,
             0x101..=0x1_0000 => usize::from(self.u16()) % bound,
@@ -93,13 +93,13 @@ impl<'a> Input<'a> {
     }
 
     /// Reads a length byte and then this number of bytes, or fewer at the end of the input.
-    pub fn short_bytes(&mut self) -> &'a [u8] {
+    pub fn length_prefixed_bytes(&mut self) -> &'a [u8] {
         let length = usize::from(self.u8());
         self.bytes(length)
     }
 
-    /// Reads [`Input::short_bytes`] as text. Invalid UTF-8 is replaced.
-    pub fn text(&mut self) -> String {
-        String::from_utf8_lossy(self.short_bytes()).into_owned()
+    /// Reads [`Input::length_prefixed_bytes`] as text. Invalid UTF-8 is replaced.
+    pub fn read_string(&mut self) -> String {
+        String::from_utf8_lossy(self.length_prefixed_bytes()).into_owned()
     }
 }

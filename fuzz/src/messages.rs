@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Cleared, Configuration, Entry, EntryId,
-    EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase, Member, Message, NodeId, Proposal,
-    ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta,
-    SnapshotReply, Space, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DiskSpaceLevel, Entry,
+    EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase, Member, Message, NodeId,
+    Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk,
+    SnapshotMeta, SnapshotReply, SuspicionCleared, Term, VoteReply, VoteRequest,
 };
 
 use crate::input::Input;
@@ -28,7 +28,7 @@ pub struct ReceiverState {
 
 impl ReceiverState {
     /// ID of the entry, or of the log base, at an index.
-    pub fn point(&self, index: u64) -> Option<LogBase> {
+    pub fn log_position_at(&self, index: u64) -> Option<LogBase> {
         let base = self.base.id.index.0;
         if index == base {
             return Some(self.base);
@@ -43,7 +43,7 @@ impl ReceiverState {
     }
 
     /// Index of the last entry.
-    pub fn last(&self) -> u64 {
+    pub fn last_index(&self) -> u64 {
         self.base.id.index.0 + self.log.len() as u64
     }
 }
@@ -73,10 +73,10 @@ pub fn membership(voters: impl IntoIterator<Item = u64>) -> Configuration {
 }
 
 /// Generates a message of any kind.
-pub fn message(input: &mut Input<'_>, near: &ReceiverState) -> Message {
-    let term = term(input, near);
-    let sender = sender(input);
-    let body = body(input, near, term);
+pub fn arbitrary_message(input: &mut Input<'_>, near: &ReceiverState) -> Message {
+    let term = arbitrary_term(input, near);
+    let sender = arbitrary_sender(input);
+    let body = arbitrary_body(input, near, term);
     Message {
         sender,
         term: Term(term),
@@ -84,7 +84,7 @@ pub fn message(input: &mut Input<'_>, near: &ReceiverState) -> Message {
     }
 }
 
-fn sender(input: &mut Input<'_>) -> Sender {
+fn arbitrary_sender(input: &mut Input<'_>) -> Sender {
     let id = match input.u8() {
         byte @ 0..=239 => 2 + u64::from(byte) % 2,
         byte => u64::from(byte) % 6,
@@ -100,15 +100,15 @@ fn sender(input: &mut Input<'_>) -> Sender {
         boot: Boot(1 + u64::from(odd & 3)),
         suspicion: (odd & 0x1c == 0x1c).then_some(Boot(1)),
         space: match odd & 0xe0 {
-            0x20 => Space::Low,
-            0x40 => Space::Critical,
-            _ => Space::Ample,
+            0x20 => DiskSpaceLevel::Low,
+            0x40 => DiskSpaceLevel::Critical,
+            _ => DiskSpaceLevel::Ample,
         },
     }
 }
 
 /// Generates a term: that of the node, one of the next, an earlier one, or any.
-fn term(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
+fn arbitrary_term(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
     match input.u8() {
         0..=159 => near.term,
         160..=199 => near.term.saturating_add(1),
@@ -119,44 +119,51 @@ fn term(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
 }
 
 /// Generates an index in or near the log.
-fn index(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
+fn arbitrary_index(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
     match input.u8() {
-        byte @ 0..=239 => near.last().saturating_add(3).saturating_sub(u64::from(byte) % 16),
+        byte @ 0..=239 => near
+            .last_index()
+            .saturating_add(3)
+            .saturating_sub(u64::from(byte) % 16),
         _ => input.number(),
     }
 }
 
-fn entry_id(input: &mut Input<'_>, near: &ReceiverState) -> EntryId {
-    let index = index(input, near);
-    match near.point(index) {
+fn arbitrary_entry_id(input: &mut Input<'_>, near: &ReceiverState) -> EntryId {
+    let index = arbitrary_index(input, near);
+    match near.log_position_at(index) {
         Some(point) if !input.one_in(4) => point.id,
         _ => EntryId {
-            term: Term(term(input, near)),
+            term: Term(arbitrary_term(input, near)),
             index: Index(index),
         },
     }
 }
 
-fn body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Body {
+fn arbitrary_body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Body {
     match input.u8() % 22 {
         0 => Body::PreVote(vote_request(input, near, term.saturating_add(1))),
         1 => Body::PreVoteReply(vote_reply(input, near)),
         2 => Body::Vote(vote_request(input, near, term)),
         3 | 4 => Body::VoteReply(vote_reply(input, near)),
-        5..=9 => Body::Append(append(input, near, term)),
+        5..=9 => Body::Append(arbitrary_append(input, near, term)),
         10 => Body::AppendReply(append_reply(input, near)),
-        11 => Body::Heartbeat(heartbeat(input, near)),
+        11 => Body::Heartbeat(arbitrary_heartbeat(input, near)),
         12 => Body::HeartbeatReply(HeartbeatReply {
             round: input.number(),
-            durable: Index(index(input, near)),
+            durable: Index(arbitrary_index(input, near)),
         }),
-        13..=15 => Body::Snapshot(chunk(input, near)),
+        13..=15 => Body::Snapshot(arbitrary_snapshot_chunk(input, near)),
         16 => Body::SnapshotReply(snapshot_reply(input, near)),
-        17 => Body::Forward((0..input.below(4)).map(|_| proposal(input)).collect()),
-        18 => Body::ForwardReply((0..input.below(4)).map(|_| outcome(input, near)).collect()),
-        19 => reads(input, near),
+        17 => Body::Forward((0..input.number_below(4)).map(|_| proposal(input)).collect()),
+        18 => Body::ForwardReply(
+            (0..input.number_below(4))
+                .map(|_| arbitrary_proposal_outcome(input, near))
+                .collect(),
+        ),
+        19 => arbitrary_read_index_body(input, near),
         20 => Body::TimeoutNow,
-        _ => Body::Cleared(Cleared {
+        _ => Body::Cleared(SuspicionCleared {
             suspicion: Boot(1 + u64::from(input.u8() % 3)),
             boot: Boot(near.boot.saturating_sub(u64::from(input.one_in(4)))),
         }),
@@ -165,8 +172,8 @@ fn body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Body {
 
 /// Generates a heartbeat. The entry that it claims the receiver has is derived from the other fields. Reading it from
 /// the input would change the meaning of stored inputs.
-fn heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat {
-    let commit = Index(index(input, near));
+fn arbitrary_heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat {
+    let commit = Index(arbitrary_index(input, near));
     let round = input.number();
     let entry = EntryId {
         term: Term(round / 4 % 4),
@@ -185,40 +192,40 @@ fn heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat {
 }
 
 fn snapshot_reply(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotReply {
-    let last = entry_id(input, near);
+    let last = arbitrary_entry_id(input, near);
     let next_offset = input.number();
     SnapshotReply {
         last,
         next_offset,
         asked: (next_offset % 2 == 1).then_some(next_offset / 2),
-        installed: input.flag().then(|| Index(index(input, near))),
+        installed: input.read_bool().then(|| Index(arbitrary_index(input, near))),
     }
 }
 
 fn vote_request(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> VoteRequest {
     VoteRequest {
         term: Term(if input.one_in(16) { input.number() } else { term }),
-        last: entry_id(input, near),
+        last: arbitrary_entry_id(input, near),
         transfer: input.one_in(4),
     }
 }
 
 fn vote_reply(input: &mut Input<'_>, near: &ReceiverState) -> VoteReply {
     VoteReply {
-        term: Term(term(input, near)),
+        term: Term(arbitrary_term(input, near)),
         granted: !input.one_in(4),
     }
 }
 
-fn append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Append {
-    let previous = entry_id(input, near);
-    let mut before = near.point(previous.index.0).unwrap_or(LogBase {
+fn arbitrary_append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Append {
+    let previous = arbitrary_entry_id(input, near);
+    let mut before = near.log_position_at(previous.index.0).unwrap_or(LogBase {
         id: previous,
         checksum: Checksum(input.u32()),
     });
     let mut entries = Vec::new();
-    for _ in 0..input.below(5) {
-        let entry = entry(input, before, term);
+    for _ in 0..input.number_below(5) {
+        let entry = arbitrary_entry(input, before, term);
         before = LogBase {
             id: entry.id,
             checksum: entry.checksum,
@@ -226,19 +233,19 @@ fn append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Append {
         entries.push(entry);
     }
     if input.one_in(16) && !entries.is_empty() {
-        let place = input.below(entries.len());
-        let target = input.below(entries.len());
+        let place = input.number_below(entries.len());
+        let target = input.number_below(entries.len());
         entries.swap(place, target);
     }
     Append {
         previous,
         entries,
-        commit: Index(index(input, near)),
+        commit: Index(arbitrary_index(input, near)),
     }
 }
 
 /// Generates the entry after `before`. Its checksum and its link to `before` are nearly always valid.
-fn entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
+fn arbitrary_entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
     let odd = input.u8();
     let id = EntryId {
         term: Term(match odd & 7 {
@@ -254,9 +261,12 @@ fn entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
         1 => (EntryKind::Configuration, configuration(input).encode()),
         2 => (
             EntryKind::Configuration,
-            Bytes::copy_from_slice(input.short_bytes()),
+            Bytes::copy_from_slice(input.length_prefixed_bytes()),
         ),
-        _ => (EntryKind::Command, Bytes::copy_from_slice(input.short_bytes())),
+        _ => (
+            EntryKind::Command,
+            Bytes::copy_from_slice(input.length_prefixed_bytes()),
+        ),
     };
     let previous = if odd == 0xfe {
         Checksum(input.u32())
@@ -299,20 +309,20 @@ pub fn configuration(input: &mut Input<'_>) -> Configuration {
 fn append_reply(input: &mut Input<'_>, near: &ReceiverState) -> AppendReply {
     match input.u8() % 4 {
         0 | 1 => AppendReply::Accepted {
-            matched: Index(index(input, near)),
+            matched: Index(arbitrary_index(input, near)),
         },
         2 => AppendReply::Rejected {
-            asked: Index(index(input, near)),
-            hint: entry_id(input, near),
+            asked: Index(arbitrary_index(input, near)),
+            hint: arbitrary_entry_id(input, near),
         },
         _ => AppendReply::NoSpace,
     }
 }
 
-fn chunk(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotChunk {
-    let last = entry_id(input, near);
+fn arbitrary_snapshot_chunk(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotChunk {
+    let last = arbitrary_entry_id(input, near);
     let checksum = near
-        .point(last.index.0)
+        .log_position_at(last.index.0)
         .map_or(Checksum(7), |point| point.checksum);
     let mut configuration = configuration(input);
     match input.u8() {
@@ -360,23 +370,23 @@ fn chunk(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotChunk {
 fn proposal(input: &mut Input<'_>) -> Proposal {
     Proposal {
         id: ProposalId(input.number()),
-        payload: Bytes::copy_from_slice(input.short_bytes()),
+        payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
         essential: input.one_in(4),
     }
 }
 
-fn outcome(input: &mut Input<'_>, near: &ReceiverState) -> ProposalOutcome {
+fn arbitrary_proposal_outcome(input: &mut Input<'_>, near: &ReceiverState) -> ProposalOutcome {
     ProposalOutcome {
         id: ProposalId(input.number()),
-        result: if input.flag() {
-            Ok(entry_id(input, near))
+        result: if input.read_bool() {
+            Ok(arbitrary_entry_id(input, near))
         } else {
-            Err(refusal(input))
+            Err(arbitrary_rejection(input))
         },
     }
 }
 
-fn refusal(input: &mut Input<'_>) -> Refusal {
+fn arbitrary_rejection(input: &mut Input<'_>) -> Refusal {
     let node = NodeId(u64::from(input.u8()));
     match input.u8() % 13 {
         0 => Refusal::NoLeader,
@@ -395,17 +405,19 @@ fn refusal(input: &mut Input<'_>) -> Refusal {
     }
 }
 
-fn reads(input: &mut Input<'_>, near: &ReceiverState) -> Body {
-    let ids: Vec<ReadId> = (0..input.below(4)).map(|_| ReadId(input.number())).collect();
-    if input.flag() {
+fn arbitrary_read_index_body(input: &mut Input<'_>, near: &ReceiverState) -> Body {
+    let ids: Vec<ReadId> = (0..input.number_below(4))
+        .map(|_| ReadId(input.number()))
+        .collect();
+    if input.read_bool() {
         return Body::ReadIndex(ids);
     }
     Body::ReadIndexReply(ReadIndexReply {
         ids,
-        result: if input.flag() {
-            Ok(Index(index(input, near)))
+        result: if input.read_bool() {
+            Ok(Index(arbitrary_index(input, near)))
         } else {
-            Err(refusal(input))
+            Err(arbitrary_rejection(input))
         },
         asker: Boot(near.boot.saturating_sub(u64::from(input.one_in(4)))),
     })

@@ -2,7 +2,7 @@
 //! machine.
 
 /// Maximum length of a generated input.
-const BYTES_MAX: usize = 4_096;
+const INPUT_BYTES_MAX: usize = 4_096;
 
 /// A random number generator (splitmix64). Its output for a seed must never change, so that results stay reproducible.
 #[derive(Clone, Debug)]
@@ -15,7 +15,7 @@ impl SplitMix64 {
     }
 
     /// Returns the next value.
-    pub fn bits(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut bits = self.0;
         bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -24,69 +24,69 @@ impl SplitMix64 {
     }
 
     /// Returns a number below `bound`, which must not be 0.
-    pub fn below(&mut self, bound: usize) -> usize {
-        (self.bits() % bound as u64) as usize
+    pub fn next_below(&mut self, bound: usize) -> usize {
+        (self.next_u64() % bound as u64) as usize
     }
 
     /// Returns this number of random bytes.
     pub fn bytes(&mut self, length: usize) -> Vec<u8> {
-        (0..length).map(|_| self.bits() as u8).collect()
+        (0..length).map(|_| self.next_u64() as u8).collect()
     }
 }
 
 /// Applies a few changes to `seed`. Some of them copy parts of `other`.
 pub fn mutate(dice: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
     let mut bytes = seed.to_vec();
-    for _ in 0..1 + dice.below(6) {
-        change(dice, &mut bytes, other);
+    for _ in 0..1 + dice.next_below(6) {
+        apply_random_mutation(dice, &mut bytes, other);
     }
-    bytes.truncate(BYTES_MAX);
+    bytes.truncate(INPUT_BYTES_MAX);
     bytes
 }
 
-fn change(dice: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
+fn apply_random_mutation(dice: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
     /// Likely boundary values.
     const BOUNDARY_VALUES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
-    let place = dice.below(bytes.len() + 1);
-    match dice.below(8) {
+    let place = dice.next_below(bytes.len() + 1);
+    match dice.next_below(8) {
         0 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte ^= 1 << dice.below(8);
+                *byte ^= 1 << dice.next_below(8);
             }
         }
         1 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = BOUNDARY_VALUES[dice.below(BOUNDARY_VALUES.len())];
+                *byte = BOUNDARY_VALUES[dice.next_below(BOUNDARY_VALUES.len())];
             }
         }
         2 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = dice.bits() as u8;
+                *byte = dice.next_u64() as u8;
             }
         }
         3 => {
-            let length = 1 + dice.below(8);
+            let length = 1 + dice.next_below(8);
             let piece = dice.bytes(length);
             bytes.splice(place..place, piece);
         }
         4 => {
-            let end = (place + 1 + dice.below(16)).min(bytes.len());
+            let end = (place + 1 + dice.next_below(16)).min(bytes.len());
             bytes.drain(place.min(end)..end);
         }
         5 => {
             // Copies a part of the input to another position.
-            let end = (place + 1 + dice.below(64)).min(bytes.len());
+            let end = (place + 1 + dice.next_below(64)).min(bytes.len());
             let piece = bytes[place.min(end)..end].to_vec();
-            let target = dice.below(bytes.len() + 1);
+            let target = dice.next_below(bytes.len() + 1);
             bytes.splice(target..target, piece);
         }
         6 if !other.is_empty() => {
-            let start = dice.below(other.len());
-            let end = (start + 1 + dice.below(128)).min(other.len());
+            let start = dice.next_below(other.len());
+            let end = (start + 1 + dice.next_below(128)).min(other.len());
             bytes.splice(place..place, other[start..end].iter().copied());
         }
         6 | 7 => {
-            let length = 1 + dice.below(32);
+            let length = 1 + dice.next_below(32);
             let piece = dice.bytes(length);
             bytes.truncate(place);
             bytes.extend(piece);

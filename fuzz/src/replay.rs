@@ -20,7 +20,7 @@ pub fn corpus_directory(name: &str) -> PathBuf {
 ///
 /// # Errors
 /// The directory or one of its files cannot be read.
-pub fn corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
+pub fn read_corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut inputs = Vec::new();
     for entry in fs::read_dir(corpus_directory(name))? {
         let path = entry?.path();
@@ -41,19 +41,19 @@ pub fn corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
 /// # Panics
 /// A guarantee is violated. The input is printed first.
 pub fn run(target: &Target) {
-    let inputs = corpus(target.name).expect("the corpus can be read");
+    let inputs = read_corpus(target.name).expect("the corpus can be read");
     assert!(!inputs.is_empty(), "{} has no corpus", target.name);
     for (name, data) in &inputs {
-        guarded(target, &format!("corpus/{}/{name}", target.name), data);
+        check_and_report_panic(target, &format!("corpus/{}/{name}", target.name), data);
     }
-    let seed = number_from("FUZZ_SEED").unwrap_or(1);
-    let rounds = number_from("FUZZ_ROUNDS").unwrap_or(target.rounds);
+    let seed = env_number("FUZZ_SEED").unwrap_or(1);
+    let rounds = env_number("FUZZ_ROUNDS").unwrap_or(target.rounds);
     for round in 0..rounds {
         let mut dice = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
-        let (_, first) = &inputs[dice.below(inputs.len())];
-        let (_, other) = &inputs[dice.below(inputs.len())];
+        let (_, first) = &inputs[dice.next_below(inputs.len())];
+        let (_, other) = &inputs[dice.next_below(inputs.len())];
         let data = mutate(&mut dice, first, other);
-        guarded(target, &format!("FUZZ_SEED={seed} round {round}"), &data);
+        check_and_report_panic(target, &format!("FUZZ_SEED={seed} round {round}"), &data);
     }
 }
 
@@ -68,11 +68,11 @@ pub fn run_files(check: fn(&[u8])) -> io::Result<()> {
     Ok(())
 }
 
-fn guarded(target: &Target, origin: &str, data: &[u8]) {
+fn check_and_report_panic(target: &Target, origin: &str, data: &[u8]) {
     install_panic_hook();
-    RUNNING.with_borrow_mut(|running| *running = describe(target, origin, data));
+    CURRENT_INPUT.with_borrow_mut(|running| *running = describe_input(target, origin, data));
     let outcome = catch_unwind(AssertUnwindSafe(|| (target.check)(data)));
-    let description = RUNNING.take();
+    let description = CURRENT_INPUT.take();
     if let Err(panic) = outcome {
         eprintln!("{description}");
         resume_unwind(panic);
@@ -81,10 +81,10 @@ fn guarded(target: &Target, origin: &str, data: &[u8]) {
 
 thread_local! {
     /// The input that this thread is checking; empty between two inputs.
-    static RUNNING: RefCell<String> = const { RefCell::new(String::new()) };
+    static CURRENT_INPUT: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-fn describe(target: &Target, origin: &str, data: &[u8]) -> String {
+fn describe_input(target: &Target, origin: &str, data: &[u8]) -> String {
     let mut text = format!(
         "{} breaks its promise on {origin}; as `xxd -r -p` reads it:\n",
         target.name
@@ -97,8 +97,8 @@ fn describe(target: &Target, origin: &str, data: &[u8]) -> String {
 
 /// Installs a panic hook that prints the input, since a nested panic aborts the process without unwinding.
 fn install_panic_hook() {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
+    static INSTALL_PANIC_HOOK: Once = Once::new();
+    INSTALL_PANIC_HOOK.call_once(|| {
         let usual = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             usual(info);
@@ -106,12 +106,12 @@ fn install_panic_hook() {
                 .location()
                 .is_some_and(|place| place.file().ends_with("core/src/panicking.rs"));
             if is_final {
-                RUNNING.with_borrow(|running| eprintln!("{running}"));
+                CURRENT_INPUT.with_borrow(|running| eprintln!("{running}"));
             }
         }));
     });
 }
 
-fn number_from(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }

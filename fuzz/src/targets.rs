@@ -92,7 +92,7 @@ mod tests {
         let mut bytes = 0;
         let mut files = 0;
         for target in TARGETS {
-            let kept = crate::replay::corpus(target.name).expect("a corpus");
+            let kept = crate::replay::read_corpus(target.name).expect("a corpus");
             files += kept.len();
             bytes += kept.iter().map(|(_, data)| data.len()).sum::<usize>();
             for (name, data) in (target.seeds)() {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::node::{Node, Spec};
+use crate::node::{Node, NodeSpec};
 use crate::verdict::Report;
-use loadtest::process::Scratch;
-use loadtest::run::CONFIGS;
+use loadtest::process::ScratchDir;
+use loadtest::run::CONFIGS_PATH;
 
 /// HTTP ports in the announcement.
 const PORTS: [u16; 3] = [8848, 8849, 8850];
@@ -19,13 +19,13 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// With `own_ports` the nodes use the ports from the announcement (8848 to 8850 and 9848 to 9850); otherwise they use
 /// free ports.
-pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -> anyhow::Result<Report> {
+pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("announcement");
     let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
     let mut answers = 0;
     for (place, writer) in cluster.addresses().into_iter().enumerate() {
         let form = format!("dataId=t00{}&group=foo&content=contentTest{place}", place + 1);
-        let published = Client::new(writer, HEAL_TIMEOUT).post(CONFIGS, &form).await;
+        let published = Client::new(writer, HEAL_TIMEOUT).post(CONFIGS_PATH, &form).await;
         if published != reply(200, "true") {
             report.add_violation(format!(
                 "publish on node {} returned {published:?}, expected true",
@@ -34,9 +34,10 @@ pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -
             continue;
         }
         for (reader_place, reader) in cluster.addresses().into_iter().enumerate() {
-            let target = format!("{CONFIGS}?dataId=t00{}&group=foo", place + 1);
+            let target = format!("{CONFIGS_PATH}?dataId=t00{}&group=foo", place + 1);
             let expected = reply(200, &format!("contentTest{place}"));
-            let found = get_within(Client::new(reader, PROPAGATION_TIMEOUT), &target, &expected).await;
+            let found =
+                poll_until_expected_reply(Client::new(reader, PROPAGATION_TIMEOUT), &target, &expected).await;
             if found == expected {
                 answers += 1;
             } else {
@@ -47,7 +48,7 @@ pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -
             }
         }
     }
-    report.figure("correct reads, out of 9", answers);
+    report.add_measurement("correct reads, out of 9", answers);
     report.require(answers > 0, || "no read returned the correct content".to_owned());
     Ok(report)
 }
@@ -55,7 +56,7 @@ pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -
 /// Starts the three nodes, each after the previous one accepts writes.
 pub(crate) async fn start_example_cluster(
     server: &std::path::Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     own_ports: bool,
     report: &mut Report,
 ) -> anyhow::Result<Cluster> {
@@ -73,7 +74,7 @@ pub(crate) async fn start_example_cluster(
         node.start()?;
         // A user who follows the announcement enters the next command once the previous one has printed something.
         let taken = node.wait_until_writable(START_TIMEOUT).await?;
-        report.figure(
+        report.add_measurement(
             &format!("node {} accepts its first write after", node.spec.id),
             format!("{} ms", taken.as_millis()),
         );
@@ -81,7 +82,7 @@ pub(crate) async fn start_example_cluster(
     Ok(cluster)
 }
 
-fn use_example_ports(specs: &mut [Spec]) {
+fn use_example_ports(specs: &mut [NodeSpec]) {
     for (spec, port) in specs.iter_mut().zip(PORTS) {
         spec.http = port;
         spec.grpc = port + loadtest::ports::GRPC_OFFSET;
@@ -95,7 +96,7 @@ fn use_example_ports(specs: &mut [Spec]) {
 }
 
 /// Sets the data directory as in the files env01 to env03: `db0N`, relative to the working directory.
-fn use_example_data_dir(spec: &mut Spec) {
+fn use_example_data_dir(spec: &mut NodeSpec) {
     let name = format!("db0{}", spec.id);
     spec.data = spec.directory.join(&name);
     spec.extra.push(("RNACOS_CONFIG_DB_DIR".to_owned(), name));
@@ -108,13 +109,17 @@ fn reply(status: u16, body: &str) -> Outcome<Reply> {
     })
 }
 
-async fn get_within(mut client: Client, target: &str, expected: &Outcome<Reply>) -> Outcome<Reply> {
+async fn poll_until_expected_reply(
+    mut client: Client,
+    target: &str,
+    expected: &Outcome<Reply>,
+) -> Outcome<Reply> {
     let deadline = tokio::time::Instant::now() + PROPAGATION_TIMEOUT;
     loop {
         let found = client.call("GET", target).await;
         if found == *expected || tokio::time::Instant::now() > deadline {
             return found;
         }
-        tokio::time::sleep(crate::node::POLL).await;
+        tokio::time::sleep(crate::node::POLL_INTERVAL).await;
     }
 }

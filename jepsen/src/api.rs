@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use loadtest::http::{Connection, encode, write_form, write_request};
-use loadtest::run::CONFIGS;
+use loadtest::run::CONFIGS_PATH;
 use md5::{Digest as _, Md5};
 use tokio::time::timeout;
 
@@ -112,7 +112,7 @@ impl Client {
     /// Publishes a config.
     pub async fn publish(&mut self, key: &str, content: &str) -> Outcome<()> {
         let form = encode(&[("dataId", key), ("group", GROUP), ("content", content)]);
-        classify_write_response(self.post(CONFIGS, &form).await)
+        classify_write_response(self.post(CONFIGS_PATH, &form).await)
     }
 
     /// Publishes a config if its current MD5 matches that of `expected`. Returns whether it matched.
@@ -124,7 +124,7 @@ impl Client {
             ("content", content),
             ("casMd5", &md5),
         ]);
-        let outcome = self.post(CONFIGS, &form).await;
+        let outcome = self.post(CONFIGS_PATH, &form).await;
         // A mismatch means that nothing was written. The server returns 500 with the body `false` or with the Nacos 2.5
         // error message.
         if let Outcome::Done(Reply { status: 500, body }) = &outcome
@@ -138,7 +138,7 @@ impl Client {
     /// Removes a config. This also succeeds if the config does not exist.
     pub async fn remove(&mut self, key: &str) -> Outcome<()> {
         let query = encode(&[("dataId", key), ("group", GROUP)]);
-        classify_write_response(self.call("DELETE", &format!("{CONFIGS}?{query}")).await)
+        classify_write_response(self.call("DELETE", &format!("{CONFIGS_PATH}?{query}")).await)
     }
 
     /// Reads a config; `None` if it does not exist.
@@ -147,7 +147,7 @@ impl Client {
         if linearizable {
             query.push_str("&consistency=linearizable");
         }
-        match self.call("GET", &format!("{CONFIGS}?{query}")).await {
+        match self.call("GET", &format!("{CONFIGS_PATH}?{query}")).await {
             Outcome::Done(Reply { status: 200, body }) => Outcome::Done(Some(body)),
             Outcome::Done(Reply { status: 404, body: _ }) => Outcome::Done(None),
             Outcome::Done(reply) => Outcome::Refused(format!("{} {}", reply.status, reply.body)),
@@ -197,7 +197,7 @@ impl Client {
         request.clear();
         // The server responds half a second before the timeout in this header.
         let head = format!(
-            "POST {CONFIGS}/listener HTTP/1.1\r\nHost: {}\r\nLong-Pulling-Timeout: {}\r\n\
+            "POST {CONFIGS_PATH}/listener HTTP/1.1\r\nHost: {}\r\nLong-Pulling-Timeout: {}\r\n\
              Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n",
             self.address,
             hold.as_millis() + 500,
@@ -215,7 +215,7 @@ impl Client {
 
     /// Number of connections opened so far. If it is the same after two requests, both used the same connection.
     #[must_use]
-    pub fn connections(&self) -> u64 {
+    pub fn connection_count(&self) -> u64 {
         self.connections
     }
 
@@ -270,7 +270,7 @@ impl Client {
         if self
             .connection
             .as_ref()
-            .is_none_or(|connection| !connection.usable())
+            .is_none_or(|connection| !connection.is_usable())
         {
             self.connection = match tokio::time::timeout_at(deadline, Connection::open(self.address)).await {
                 Ok(Ok(connection)) => {
@@ -291,7 +291,7 @@ impl Client {
             }),
             Ok(Err(error)) => {
                 self.connection = None;
-                if error.may_have_happened() {
+                if error.may_have_been_executed() {
                     Outcome::Unknown(error.to_string())
                 } else {
                     Outcome::Refused(error.to_string())

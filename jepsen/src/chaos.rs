@@ -15,17 +15,17 @@ use tokio::time::{Instant, sleep};
 use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, Writers};
-use crate::node::{Node, POLL, Spec};
+use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};
 use clients::{Clients, Registers, content, data_id};
 use disks::Disks;
-use evaluation::Counts;
-use faults::Group;
+use evaluation::ActivityCounts;
+use faults::FaultGroup;
 use history::{Action, History, Operation, OperationResult};
 use listeners::Listeners;
 use nemesis::{FaultTargets, Nemesis};
-use network::{Kind, Network};
+use network::{Network, PartitionMethod};
 
 pub mod checker;
 pub mod clients;
@@ -44,7 +44,7 @@ const CLIENTS: usize = 12;
 
 /// Number of clients that write unique keys to the ledger (the record of acknowledged writes), and writes per second of
 /// each.
-const LEDGER: (usize, f64) = (3, 20.0);
+const LEDGER_WRITERS_AND_RATE: (usize, f64) = (3, 20.0);
 
 /// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
 /// seconds before the last retry arrives, with other writes in between, and the write must still be applied only once.
@@ -61,9 +61,9 @@ pub struct Plan {
     /// Number of nodes.
     pub nodes: usize,
     /// Groups of faults that must happen; `None` for all that are possible on this machine.
-    pub faults: Option<Vec<Group>>,
+    pub faults: Option<Vec<FaultGroup>>,
     /// How partitions are simulated.
-    pub network: Kind,
+    pub network: PartitionMethod,
     /// How long servers retry a write. `None` means the server default for an even seed, and [`LONG_WRITE_TIMEOUT`] for
     /// an odd one.
     pub write_timeout: Option<Duration>,
@@ -106,14 +106,14 @@ impl Default for ChaosTimeouts {
 impl ChaosTimeouts {
     /// Scales the default timeouts for a slow machine, except for the listener timeout, which has an upper bound.
     #[must_use]
-    pub fn scaled_by(patience: u32) -> Self {
+    pub fn with_multiplier(timeout: u32) -> Self {
         let usual = Self::default();
         Self {
-            start: usual.start * patience,
-            heal: usual.heal * patience,
+            start: usual.start * timeout,
+            heal: usual.heal * timeout,
             listeners: usual.listeners,
-            terminates: usual.terminates * patience,
-            prolonged: usual.prolonged * patience,
+            terminates: usual.terminates * timeout,
+            prolonged: usual.prolonged * timeout,
         }
     }
 }
@@ -121,7 +121,7 @@ impl ChaosTimeouts {
 /// Performs a run, checks it, and writes `history.json`, `timeline.html` and `report.json` to `output`.
 pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("chaos");
-    report.figure("seed", plan.seed);
+    report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
     fs::create_dir_all(output)?;
     // The declaration order ensures that processes exit before their disks are unmounted.
@@ -130,11 +130,16 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     let history = Arc::new(History::begin());
     let registers = Arc::new(Registers::new(plan.seed));
     let ledger = Arc::new(Ledger::default());
-    let first_term = term(&mut cluster).await;
+    let first_term = current_term(&mut cluster).await;
     let addresses = cluster.addresses();
     let mut nemesis = Nemesis::new(plan.seed, &faults, plan.nodes);
     let clients = Clients::start(CLIENTS, &addresses, plan.seed, &registers, &history);
-    let writers = Writers::start(&ledger, &addresses, LEDGER.0, LEDGER.1);
+    let writers = Writers::start(
+        &ledger,
+        &addresses,
+        LEDGER_WRITERS_AND_RATE.0,
+        LEDGER_WRITERS_AND_RATE.1,
+    );
     let listeners = Listeners::start(CLIENTS + 1, &addresses, plan.seed, &registers, &history);
     let end = Instant::now() + plan.duration;
     let latest = end + plan.limits.prolonged;
@@ -150,17 +155,18 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     if let Err(error) = raged {
         report.add_violation(format!("{error:#}"));
     }
-    while Instant::now() < latest && !Counts::new(&history, &ledger, &listeners).are_sufficient(plan.duration)
+    while Instant::now() < latest
+        && !ActivityCounts::new(&history, &ledger, &listeners).are_sufficient(plan.duration)
     {
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     clients.stop().await;
     writers.stop().await;
     ledger.wait_for_pending_writes().await;
-    let counts = Counts::new(&history, &ledger, &listeners);
-    match heal(&mut cluster, plan.limits).await {
+    let counts = ActivityCounts::new(&history, &ledger, &listeners);
+    match heal_cluster(&mut cluster, plan.limits).await {
         Ok(()) => {
-            report.figure(
+            report.add_measurement(
                 "converged after the last fault within",
                 format!("{} ms", healed.elapsed().as_millis()),
             );
@@ -173,8 +179,8 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         }
         Err(error) => report.add_violation(format!("after healing: {error:#}")),
     }
-    let leader_changes = term(&mut cluster).await.saturating_sub(first_term);
-    report.figure("new Raft terms", leader_changes);
+    let leader_changes = current_term(&mut cluster).await.saturating_sub(first_term);
+    report.add_measurement("new Raft terms", leader_changes);
     drop(cluster);
     evaluation::check_fault_coverage(&nemesis, &history, leader_changes, &mut report);
     evaluation::check_history(&history, &mut report);
@@ -189,7 +195,7 @@ async fn set_up(
     directory: &Path,
     plan: &Plan,
     report: &mut Report,
-) -> anyhow::Result<(Disks, Vec<Group>, Network, Cluster)> {
+) -> anyhow::Result<(Disks, Vec<FaultGroup>, Network, Cluster)> {
     // The path must be absolute, since each server has its own working directory.
     let server: PathBuf = std::path::absolute(server)?;
     let mut specs = Cluster::specs(&server, plan.nodes, directory)?;
@@ -201,23 +207,28 @@ async fn set_up(
         }
         spec.extra.extend(plan.environment.iter().cloned());
     }
-    let (disks, faults) = disks(plan, &mut specs, directory, report);
+    let (disks, faults) = create_disks(plan, &mut specs, directory, report);
     let network = Network::create(plan.network, &mut specs, directory).await?;
-    report.figure("partition method", network.kind());
-    let cluster = form(specs, &network, plan.limits).await?;
+    report.add_measurement("partition method", network.kind());
+    let cluster = form_cluster(specs, &network, plan.limits).await?;
     Ok((disks, faults, network, cluster))
 }
 
 /// Creates disks whose power can be cut, if the faults need them and the machine allows it. Also returns the faults
 /// that are possible.
-fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report) -> (Disks, Vec<Group>) {
-    let wanted = plan.faults.clone().unwrap_or(Group::ALL.to_vec());
+fn create_disks(
+    plan: &Plan,
+    specs: &mut [NodeSpec],
+    directory: &Path,
+    report: &mut Report,
+) -> (Disks, Vec<FaultGroup>) {
+    let wanted = plan.faults.clone().unwrap_or(FaultGroup::ALL.to_vec());
     if !wanted.iter().any(|group| group.needs_disks()) {
         return (Disks::default(), wanted);
     }
     match Disks::mount(specs, directory) {
         Ok(disks) => {
-            report.figure("disks", "an ext4 image per node");
+            report.add_measurement("disks", "an ext4 image per node");
             (disks, wanted)
         }
         Err(error) => {
@@ -227,7 +238,7 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
                     "failed to mount a disk image (requires root and loop devices): {why}"
                 ));
             }
-            report.figure(
+            report.add_measurement(
                 "disks",
                 format!("none: power cut and disk full faults are unavailable: {why}"),
             );
@@ -237,10 +248,10 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
     }
 }
 
-/// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
+/// Like [`Cluster::form_cluster`], but registers each process with the network as soon as it starts, since a joining node
 /// connects to its peers immediately.
-pub(crate) async fn form(
-    specs: Vec<Spec>,
+pub(crate) async fn form_cluster(
+    specs: Vec<NodeSpec>,
     network: &Network,
     limits: ChaosTimeouts,
 ) -> anyhow::Result<Cluster> {
@@ -256,7 +267,7 @@ pub(crate) async fn form(
     Ok(cluster)
 }
 
-async fn term(cluster: &mut Cluster) -> u64 {
+async fn current_term(cluster: &mut Cluster) -> u64 {
     cluster
         .statuses()
         .await
@@ -267,7 +278,7 @@ async fn term(cluster: &mut Cluster) -> u64 {
         .unwrap_or(0)
 }
 
-async fn heal(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::Result<()> {
+async fn heal_cluster(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::Result<()> {
     cluster.repair(limits.start).await?;
     cluster.wait_for_leader(limits.heal).await?;
     cluster.wait_until_converged(limits.heal).await
@@ -287,11 +298,11 @@ async fn write_final_values(
     limits: ChaosTimeouts,
     report: &mut Report,
 ) -> BTreeMap<u32, u32> {
-    let patience = Duration::from_secs(10);
-    let mut of_node: Vec<_> = cluster.nodes.iter().map(|node| node.client(patience)).collect();
+    let timeout = Duration::from_secs(10);
+    let mut of_node: Vec<_> = cluster.nodes.iter().map(|node| node.client(timeout)).collect();
     let count = of_node.len();
     let mut last = BTreeMap::new();
-    for key in 0..registers.used() {
+    for key in 0..registers.used_count() {
         let node = key as usize % count;
         let deadline = Instant::now() + limits.heal;
         for action in [Action::Read, Action::Write(last_value(key))] {
@@ -308,11 +319,11 @@ async fn write_final_values(
     }
     for (place, client) in of_node.iter_mut().enumerate() {
         let deadline = Instant::now() + limits.heal;
-        for key in 0..registers.used() {
+        for key in 0..registers.used_count() {
             let expected = Outcome::Done(Some(content(last_value(key))));
             let mut found = client.get(&data_id(key), false).await;
             while found != expected && Instant::now() < deadline {
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
                 found = client.get(&data_id(key), false).await;
             }
             if found != expected {
@@ -368,7 +379,7 @@ async fn retry_until_success(
         if Instant::now() > deadline {
             return Err(why);
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

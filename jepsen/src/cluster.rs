@@ -8,7 +8,7 @@ use loadtest::ports;
 use tokio::time::{Instant, sleep};
 
 use crate::api::RaftStatus;
-use crate::node::{Node, POLL, Spec};
+use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 
 /// Maximum time until a node accepts writes, for a first start or one under load.
 pub const START_TIMEOUT: Duration = Duration::from_secs(90);
@@ -26,11 +26,11 @@ pub struct Cluster {
 impl Cluster {
     /// Creates specs for `count` nodes on loopback, as in the r-nacos announcement: node 1 bootstraps the cluster, and
     /// the others join it.
-    pub fn specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<Spec>> {
-        let mut specs: Vec<Spec> = Vec::new();
-        for (place, port) in ports::pairs(count)?.into_iter().enumerate() {
+    pub fn specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<NodeSpec>> {
+        let mut specs: Vec<NodeSpec> = Vec::new();
+        for (place, port) in ports::free_port_pairs(count)?.into_iter().enumerate() {
             let id = place as u64 + 1;
-            let mut spec = Spec::standalone(
+            let mut spec = NodeSpec::standalone(
                 PathBuf::from(server),
                 id,
                 port,
@@ -43,7 +43,7 @@ impl Cluster {
     }
 
     /// Starts the nodes for the first time, each after the previous one accepts writes.
-    pub async fn form(specs: Vec<Spec>) -> anyhow::Result<Self> {
+    pub async fn form(specs: Vec<NodeSpec>) -> anyhow::Result<Self> {
         let mut cluster = Self {
             nodes: specs.into_iter().map(Node::new).collect(),
         };
@@ -56,7 +56,7 @@ impl Cluster {
     }
 
     /// Starts a cluster of `count` nodes on loopback, with data directories under `directory`.
-    pub async fn on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
+    pub async fn start_on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
         Self::form(Self::specs(server, count, directory)?).await
     }
 
@@ -93,8 +93,8 @@ impl Cluster {
     }
 
     /// Waits until there is a leader.
-    pub async fn wait_for_leader(&mut self, patience: Duration) -> anyhow::Result<usize> {
-        let deadline = Instant::now() + patience;
+    pub async fn wait_for_leader(&mut self, timeout: Duration) -> anyhow::Result<usize> {
+        let deadline = Instant::now() + timeout;
         loop {
             if let Some(leader) = self.leader().await {
                 return Ok(leader);
@@ -102,18 +102,18 @@ impl Cluster {
             anyhow::ensure!(
                 Instant::now() < deadline,
                 "no leader within {} s: {:?}",
-                patience.as_secs(),
+                timeout.as_secs(),
                 self.statuses().await
             );
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until all nodes report the same leader and have applied the leader's entire log.
     ///
     /// The cluster must not receive writes in the meantime, or this may time out.
-    pub async fn wait_until_converged(&mut self, patience: Duration) -> anyhow::Result<()> {
-        let deadline = Instant::now() + patience;
+    pub async fn wait_until_converged(&mut self, timeout: Duration) -> anyhow::Result<()> {
+        let deadline = Instant::now() + timeout;
         loop {
             let statuses = self.statuses().await;
             if is_converged(&statuses) {
@@ -122,9 +122,9 @@ impl Cluster {
             anyhow::ensure!(
                 Instant::now() < deadline,
                 "nodes have not converged after {} s: {statuses:?}",
-                patience.as_secs()
+                timeout.as_secs()
             );
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -136,8 +136,8 @@ impl Cluster {
         places.iter().try_for_each(|place| self.nodes[*place].kill())
     }
 
-    /// Starts stopped nodes, resumes paused ones, and waits up to `patience` per node until it accepts writes.
-    pub async fn repair(&mut self, patience: Duration) -> anyhow::Result<()> {
+    /// Starts stopped nodes, resumes paused ones, and waits up to `timeout` per node until it accepts writes.
+    pub async fn repair(&mut self, timeout: Duration) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.resume()?;
             if !node.is_running() {
@@ -145,7 +145,7 @@ impl Cluster {
             }
         }
         for node in &mut self.nodes {
-            node.wait_until_writable(patience).await?;
+            node.wait_until_writable(timeout).await?;
         }
         Ok(())
     }

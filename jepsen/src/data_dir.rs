@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
@@ -62,10 +62,10 @@ pub struct Plan {
 }
 
 /// Writes the samples and runs the cases of the plan.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("folder");
-    report.figure("seed", plan.seed);
-    let mut benches = prepare(server, scratch, plan, &mut report).await?;
+    report.add_measurement("seed", plan.seed);
+    let mut benches = write_samples(server, scratch, plan, &mut report).await?;
     let mut cases = select_cases(&mut benches, plan, &mut report).await?;
     let known = cases.len();
     cases.truncate(plan.cases.unwrap_or(known));
@@ -74,7 +74,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         report.mark_inconclusive("the cases were listed, not run");
         return Ok(report);
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let (mut tried, mut happened) = (0, 0);
     for case in &cases {
@@ -95,7 +95,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
                 );
                 report.add_violation(format!("{case}: {wrong}\n    reproduce with: {again}"));
                 if report.violations().len() <= KEPT_FAILURES_MAX {
-                    bench.keep(&scratch.path().join(format!("case-{}", tried + 1)))?;
+                    bench.preserve_artifacts(&scratch.path().join(format!("case-{}", tried + 1)))?;
                 }
                 log_progress(format!("{case}: {wrong}\n    reproduce with: {again}"));
                 "WRONG".to_owned()
@@ -111,14 +111,14 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         *outcomes.entry(format!("{}, {outcome}", case.shape)).or_default() += 1;
         if plan
             .seconds
-            .is_some_and(|seconds| begun.elapsed().as_secs() >= seconds)
+            .is_some_and(|seconds| started.elapsed().as_secs() >= seconds)
         {
             break;
         }
     }
-    report.figure("cases", format!("{tried} of {known}"));
+    report.add_measurement("cases", format!("{tried} of {known}"));
     for (outcome, count) in outcomes {
-        report.figure(&outcome, count);
+        report.add_measurement(&outcome, count);
     }
     report.require(happened > 0 && happened * 2 >= tried, || {
         format!("the fault was triggered in only {happened} of {tried} cases")
@@ -127,13 +127,13 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
 }
 
 /// Writes the samples concurrently, because each has to wait for an idle log.
-async fn prepare(
+async fn write_samples(
     server: &Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     plan: &Plan,
     report: &mut Report,
 ) -> anyhow::Result<BTreeMap<SampleKind, CaseRunner>> {
-    let patience = NODE_TIMEOUT * plan.patience;
+    let timeout = NODE_TIMEOUT * plan.patience;
     let (mut all, mut taken) = (BTreeMap::new(), Vec::new());
     for shape in &plan.on {
         let nodes = if shape.is_single_node() { 1 } else { 3 };
@@ -146,7 +146,7 @@ async fn prepare(
     }
     drop(taken);
     let write = |(shape, specs)| {
-        let bench = async move { CaseRunner::new(Sample::write(specs, shape).await?, patience).await };
+        let bench = async move { CaseRunner::new(Sample::write(specs, shape).await?, timeout).await };
         (shape, tokio::spawn(bench))
     };
     let tasks: Vec<_> = all.into_iter().map(write).collect();
@@ -155,7 +155,7 @@ async fn prepare(
         let bench = task
             .await?
             .with_context(|| format!("failed to create sample {shape}"))?;
-        report.figure(&format!("data directory {shape}"), bench.sample());
+        report.add_measurement(&format!("data directory {shape}"), bench.sample());
         benches.insert(shape, bench);
     }
     Ok(benches)
@@ -167,16 +167,16 @@ async fn select_cases(
     plan: &Plan,
     report: &mut Report,
 ) -> anyhow::Result<Vec<Case>> {
-    let can_trace = strace::available();
+    let can_trace = strace::is_available();
     if !can_trace {
-        report.figure(
+        report.add_measurement(
             "SKIPPED",
             "system call failures, because strace is missing or not permitted to trace",
         );
     }
-    let can_forbid = trial::without_privileges().is_some();
+    let can_forbid = trial::unprivileged_wrapper().is_some();
     if !can_forbid {
-        report.figure(
+        report.add_measurement(
             "SKIPPED",
             "unreadable files, because setpriv cannot drop root privileges",
         );

@@ -23,13 +23,13 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use loadtest::content::SeededRng;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
 pub use self::condition::Condition;
 use self::testbed::Template;
 use crate::chaos::fresh_seed;
-use crate::chaos::network::Kind;
+use crate::chaos::network::PartitionMethod;
 use crate::sdk::SDKS;
 use crate::verdict::{Report, log_progress};
 
@@ -58,24 +58,27 @@ pub struct Plan {
     #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted"])]
     pub bug: Option<String>,
     /// How to simulate network partitions.
-    #[arg(skip = Kind::Auto)]
-    pub network: Kind,
+    #[arg(skip = PartitionMethod::Auto)]
+    pub network: PartitionMethod,
 }
 
 /// Runs one trial for each condition, each on a new cluster.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("degraded");
     let seed = plan.seed.unwrap_or_else(fresh_seed);
-    report.figure("seed", seed);
-    if plan.network != Kind::Namespaces || !rustix::process::geteuid().is_root() || !plan.library.exists() {
+    report.add_measurement("seed", seed);
+    if plan.network != PartitionMethod::Namespaces
+        || !rustix::process::geteuid().is_root()
+        || !plan.library.exists()
+    {
         report.mark_inconclusive(
             "this scenario needs root, network namespaces and the Debian package faketime",
         );
         return Ok(report);
     }
     let template = Template::create(server, &scratch.path().join("template")).await?;
-    for condition in conditions(plan, seed) {
-        let (began, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
+    for condition in select_conditions(plan, seed) {
+        let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
         let dice = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
         let result = Box::pin(trial::run(&template, &directory, plan, condition, dice))
             .await
@@ -85,10 +88,10 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
             result.checks,
             result.violations.len(),
             result.recovery,
-            began.elapsed()
+            started.elapsed()
         );
         log_progress(format!("{condition}: {summary}"));
-        report.figure(&condition.to_string(), summary);
+        report.add_measurement(&condition.to_string(), summary);
         for violation in result.violations {
             log_progress(format!("  {violation}"));
             report.add_violation(format!("{condition}: {violation}"));
@@ -97,7 +100,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     Ok(report)
 }
 
-fn conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
+fn select_conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
     let mut conditions = match plan.only.is_empty() {
         true => Condition::value_variants().to_vec(),
         false => plan.only.clone(),

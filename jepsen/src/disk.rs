@@ -21,7 +21,7 @@ use rustix::ioctl::{Setter, ioctl, opcode};
 const IMAGE_BYTES: u64 = 2 << 30;
 
 /// File that fills the disk.
-const FILLER: &str = "filler";
+const FILLER_FILE: &str = "filler";
 
 /// Maximum time for which an unmount is retried. No process uses the disk at that point.
 const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -68,7 +68,7 @@ impl Disk {
     ///
     /// No sync may be in progress: ext4 can report it as successful although the data is lost, which cannot happen in a
     /// real power failure.
-    pub fn cut(&self) -> anyhow::Result<()> {
+    pub fn cut_power(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
         shutdown(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
     }
@@ -83,7 +83,7 @@ impl Disk {
     pub fn fill(&self, left_bytes: u64) -> anyhow::Result<()> {
         let stat = statvfs(&self.mount_point).map_err(io::Error::from)?;
         let free_bytes = stat.f_bavail.saturating_mul(stat.f_frsize);
-        let filler = File::create(self.mount_point.join(FILLER))?;
+        let filler = File::create(self.mount_point.join(FILLER_FILE))?;
         let taken_bytes = free_bytes.saturating_sub(left_bytes).max(1);
         // Allocates space without writing, which is fast and keeps the image file small.
         fallocate(&filler, FallocateFlags::empty(), 0, taken_bytes).map_err(io::Error::from)?;
@@ -92,7 +92,7 @@ impl Disk {
 
     /// Frees the space again. Succeeds if the disk was not filled.
     pub fn free_space(&self) -> io::Result<()> {
-        match std::fs::remove_file(self.mount_point.join(FILLER)) {
+        match std::fs::remove_file(self.mount_point.join(FILLER_FILE)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
         }
@@ -110,13 +110,15 @@ impl Disk {
     }
 
     fn unmount(&mut self) -> anyhow::Result<()> {
-        let begun = Instant::now();
+        let started = Instant::now();
         while self.mounted {
             match run_to_completion(Command::new("umount").arg(&self.mount_point)) {
                 Ok(()) => self.mounted = false,
                 // Programs that read the status of all file systems, such as `df`, can keep the disk busy for a
                 // moment.
-                Err(_) if begun.elapsed() < UNMOUNT_TIMEOUT => std::thread::sleep(Duration::from_millis(20)),
+                Err(_) if started.elapsed() < UNMOUNT_TIMEOUT => {
+                    std::thread::sleep(Duration::from_millis(20))
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -183,8 +185,8 @@ impl Drop for SmallVolume {
 /// Runs a command to completion. If it fails, the error contains its output.
 pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
     let output = command.output().with_context(|| format!("{command:?}"))?;
-    let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    anyhow::ensure!(output.status.success(), "{command:?}: {said}");
+    let printed = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    anyhow::ensure!(output.status.success(), "{command:?}: {printed}");
     Ok(())
 }
 
@@ -203,7 +205,7 @@ fn shutdown(root: &File) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::process::Scratch;
+    use loadtest::process::ScratchDir;
     use std::io::Write as _;
 
     /// Filling the disk and freeing the space both take effect immediately.
@@ -213,7 +215,7 @@ mod tests {
         expect(dead_code, reason = "a test only with the feature")
     )]
     fn disk_can_be_filled_and_freed() {
-        let scratch = Scratch::new(None, "jepsen-full").expect("scratch");
+        let scratch = ScratchDir::new(None, "jepsen-full").expect("scratch");
         let disk = Disk::new(scratch.path(), "disk").expect("mounting needs root and loop devices");
         let free_mib = || {
             let stat = statvfs(disk.path()).expect("statvfs");
@@ -235,7 +237,7 @@ mod tests {
         expect(dead_code, reason = "a test only with the feature")
     )]
     fn power_cut_loses_only_unsynced_data() {
-        let scratch = Scratch::new(None, "jepsen-disk").expect("scratch");
+        let scratch = ScratchDir::new(None, "jepsen-disk").expect("scratch");
         let mut disk = Disk::new(scratch.path(), "disk").expect("mounting needs root and loop devices");
         let mut kept = File::create(disk.path().join("kept")).expect("create");
         kept.write_all(b"synced").expect("write");
@@ -247,7 +249,7 @@ mod tests {
         kept.write_all(b" and not synced").expect("write");
         let mut lost = File::create(disk.path().join("lost")).expect("create");
         lost.write_all(b"not synced").expect("write");
-        disk.cut().expect("cut");
+        disk.cut_power().expect("cut");
         assert!(kept.sync_all().is_err(), "a sync after the cut must fail");
         drop((kept, lost));
         disk.power_on().expect("power on");

@@ -62,13 +62,13 @@ impl DiskProbe {
 
     /// Duration of the longest sync that overlapped this period, including one in progress; zero if there was none.
     #[must_use]
-    pub fn slowest(&self, from: Instant, to: Instant) -> Duration {
+    pub fn slowest_sync(&self, from: Instant, to: Instant) -> Duration {
         let samples = self.shared.samples();
         let finished = samples
             .finished
             .iter()
-            .filter(|(begun, taken)| *begun <= to && *begun + *taken >= from);
-        let under_way = samples.begun.map(|begun| begun.elapsed());
+            .filter(|(started, taken)| *started <= to && *started + *taken >= from);
+        let under_way = samples.begun.map(|started| started.elapsed());
         finished
             .map(|(_, taken)| *taken)
             .chain(under_way)
@@ -91,12 +91,12 @@ impl DiskProbe {
 
 fn probe(file: &File, shared: &Shared) {
     while !shared.stop.load(Ordering::Relaxed) {
-        let begun = Instant::now();
-        shared.samples().begun = Some(begun);
+        let started = Instant::now();
+        shared.samples().begun = Some(started);
         let done = file.write_all_at(&BLOCK, 0).and_then(|()| file.sync_data());
         let mut samples = shared.samples();
         samples.begun = None;
-        samples.finished.push((begun, begun.elapsed()));
+        samples.finished.push((started, started.elapsed()));
         drop(samples);
         if done.is_err() {
             // Stop probing; the servers themselves report disk errors.
@@ -119,18 +119,18 @@ impl Drop for DiskProbe {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::process::Scratch;
+    use loadtest::process::ScratchDir;
 
     #[test]
     fn slowest_sync_in_interval_is_reported() {
-        let scratch = Scratch::new(None, "jepsen-probe").expect("scratch");
+        let scratch = ScratchDir::new(None, "jepsen-probe").expect("scratch");
         let from = Instant::now();
         let probe = DiskProbe::start(scratch.path()).expect("starts");
         while probe.durations().count() < 3 {
             std::thread::yield_now();
         }
         let all = probe.durations().max();
-        assert!(probe.slowest(from, Instant::now()) >= all);
+        assert!(probe.slowest_sync(from, Instant::now()) >= all);
         assert!(all > Duration::ZERO);
     }
 }

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use loadtest::ports;
-use loadtest::process::{Scratch, describe};
+use loadtest::process::{ScratchDir, describe};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};
 use crate::cluster::START_TIMEOUT;
-use crate::node::{Node, POLL, Spec};
+use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
-use loadtest::run::CONFIGS;
+use loadtest::run::CONFIGS_PATH;
 
 mod corruption;
 mod disk_full;
@@ -49,10 +49,10 @@ struct CaseEnvironment<'a> {
 impl CaseEnvironment<'_> {
     /// Creates a standalone node called `name` on two free ports.
     fn node(&self, name: &str, id: u64) -> anyhow::Result<Node> {
-        let spec = Spec::standalone(
+        let spec = NodeSpec::standalone(
             self.server.into(),
             id,
-            ports::pairs(1)?[0],
+            ports::free_port_pairs(1)?[0],
             self.directory.join(name),
         )?;
         Ok(Node::new(spec))
@@ -60,7 +60,7 @@ impl CaseEnvironment<'_> {
 }
 
 /// Runs all cases, or only those with these names.
-pub async fn run(server: &Path, scratch: &Scratch, only: &[String]) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, only: &[String]) -> anyhow::Result<Report> {
     let mut report = Report::new("errors");
     for case in CASES
         .into_iter()
@@ -73,7 +73,7 @@ pub async fn run(server: &Path, scratch: &Scratch, only: &[String]) -> anyhow::R
         match run_case(case, &ground).await {
             Ok(CaseOutcome::Said(words)) => {
                 log_progress(format!("{case}:\n    {}", words.replace('\n', "\n    ")));
-                report.figure(case, "clean");
+                report.add_measurement(case, "clean");
             }
             Ok(CaseOutcome::NotPossibleHere(why)) => report.mark_inconclusive(format!("{case}: {why}")),
             Err(error) => report.add_violation(format!("{case}: {error:#}")),
@@ -96,10 +96,10 @@ async fn run_case(case: &str, ground: &CaseEnvironment<'_>) -> anyhow::Result<Ca
         "grpc-port-taken" => port_in_use(ground, ports::GRPC_OFFSET, "RNACOS_GRPC_PORT").await,
         "folder-locked" => data_dir_locked(ground).await,
         "folder-of-another-node" => data_dir_of_other_node(ground).await,
-        "folder-of-r-nacos" => data_dir_of_r_nacos(ground).await,
-        "damaged-log" => corruption::log(ground).await,
-        "wrong-token" => token(ground, Some("another-secret-of-the-same-length")).await,
-        "missing-token" => token(ground, None).await,
+        "folder-of-r-nacos" => r_nacos_data_dir(ground).await,
+        "damaged-log" => corruption::corrupt_log(ground).await,
+        "wrong-token" => cluster_token_mismatch(ground, Some("another-secret-of-the-same-length")).await,
+        "missing-token" => cluster_token_mismatch(ground, None).await,
         "join-address-unreachable" => join_address_unreachable(ground).await,
         "contradicting-settings" => conflicting_settings(ground).await,
         "disk-nearly-full" => disk_full::run(ground).await,
@@ -132,7 +132,7 @@ async fn expect_startup_error(node: &mut Node, words: &[&str]) -> anyhow::Result
             ERROR_REPORT_TIMEOUT.as_secs(),
             node.output()
         );
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -162,40 +162,40 @@ async fn expect_unavailable(node: &mut Node, words: &[&str]) -> anyhow::Result<C
         {
             return expect_output(node, words);
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns the output if it contains all these keywords. `a|b` matches either alternative.
 fn expect_output(node: &Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
-    let said = node.output();
-    let missing = missing_keywords(&said, words);
+    let output = node.output();
+    let missing = missing_keywords(&output, words);
     anyhow::ensure!(
         missing.is_empty(),
         "the error message does not mention {missing:?}:\n{}",
-        crate::node::tail(&said)
+        crate::node::tail(&output)
     );
-    anyhow::ensure!(!said.contains("panicked"), "the node panicked:\n{said}");
-    Ok(CaseOutcome::Said(relevant_lines(&said)))
+    anyhow::ensure!(!output.contains("panicked"), "the node panicked:\n{output}");
+    Ok(CaseOutcome::Said(relevant_lines(&output)))
 }
 
-fn missing_keywords<'w>(said: &str, words: &[&'w str]) -> Vec<&'w str> {
-    let said = said.to_lowercase();
+fn missing_keywords<'w>(output: &str, words: &[&'w str]) -> Vec<&'w str> {
+    let output = output.to_lowercase();
     let named = |word: &str| {
         word.split('|')
-            .any(|either| said.contains(&either.to_lowercase()))
+            .any(|either| output.contains(&either.to_lowercase()))
     };
     words.iter().copied().filter(|word| !named(word)).collect()
 }
 
 /// Returns the warning and error lines, or the entire output if there are none.
-fn relevant_lines(said: &str) -> String {
-    let lines: Vec<&str> = said
+fn relevant_lines(output: &str) -> String {
+    let lines: Vec<&str> = output
         .lines()
         .filter(|line| !line.contains(" INFO ") && !line.trim().is_empty())
         .collect();
     crate::node::tail(&if lines.is_empty() {
-        said.to_owned()
+        output.to_owned()
     } else {
         lines.join("\n")
     })
@@ -257,7 +257,7 @@ async fn data_dir_of_other_node(ground: &CaseEnvironment<'_>) -> anyhow::Result<
     Ok(shown)
 }
 
-async fn data_dir_of_r_nacos(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+async fn r_nacos_data_dir(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 1)?;
     fs::create_dir_all(&node.spec.data)?;
     for name in ["index", "log_1", "snapshot_1"] {
@@ -279,7 +279,10 @@ async fn data_dir_of_r_nacos(ground: &CaseEnvironment<'_>) -> anyhow::Result<Cas
     Ok(shown)
 }
 
-async fn token(ground: &CaseEnvironment<'_>, of_joiner: Option<&str>) -> anyhow::Result<CaseOutcome> {
+async fn cluster_token_mismatch(
+    ground: &CaseEnvironment<'_>,
+    of_joiner: Option<&str>,
+) -> anyhow::Result<CaseOutcome> {
     const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "the-secret-that-the-founder-knows");
     let mut founder = ground.node("founder", 1)?;
     founder.spec.extra.push((TOKEN.0.to_owned(), TOKEN.1.to_owned()));
@@ -312,7 +315,7 @@ async fn token(ground: &CaseEnvironment<'_>, of_joiner: Option<&str>) -> anyhow:
 
 async fn join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 2)?;
-    let nobody = format!("127.0.0.1:{}", ports::pairs(2)?[1]);
+    let nobody = format!("127.0.0.1:{}", ports::free_port_pairs(2)?[1]);
     node.spec.join = Some(nobody.clone());
     expect_unavailable(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &nobody]).await
 }
@@ -345,7 +348,9 @@ async fn publish_reply(node: &Node, key: &str, content: &str) -> Outcome<Reply> 
         ("group", crate::api::GROUP),
         ("content", content),
     ]);
-    node.client(Duration::from_secs(10)).post(CONFIGS, &form).await
+    node.client(Duration::from_secs(10))
+        .post(CONFIGS_PATH, &form)
+        .await
 }
 
 #[cfg(test)]
@@ -354,15 +359,15 @@ mod tests {
 
     #[test]
     fn keywords_match_case_insensitively_with_alternatives() {
-        let said = "Port 8848 is taken: set RNACOS_HTTP_PORT";
-        assert!(missing_keywords(said, &["8848", "rnacos_http_port", "nothing|PORT"]).is_empty());
-        assert_eq!(missing_keywords(said, &["8849", "a|b|port"]), ["8849"]);
+        let output = "Port 8848 is taken: set RNACOS_HTTP_PORT";
+        assert!(missing_keywords(output, &["8848", "rnacos_http_port", "nothing|PORT"]).is_empty());
+        assert_eq!(missing_keywords(output, &["8849", "a|b|port"]), ["8849"]);
     }
 
     #[test]
     fn info_lines_are_omitted_from_output() {
-        let said = "2026 INFO started\n2026 ERROR port taken\n";
-        assert_eq!(relevant_lines(said), "2026 ERROR port taken");
+        let output = "2026 INFO started\n2026 ERROR port taken\n";
+        assert_eq!(relevant_lines(output), "2026 ERROR port taken");
         assert_eq!(relevant_lines("2026 INFO only\n"), "2026 INFO only");
     }
 }

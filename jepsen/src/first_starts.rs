@@ -7,14 +7,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use loadtest::ports;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use loadtest::procfs;
 use tokio::time::Instant;
 
 use crate::api::{Client, Outcome};
 use crate::cluster::START_TIMEOUT;
-use crate::load::Load;
-use crate::node::{Node, Spec};
+use crate::load::BackgroundLoad;
+use crate::node::{Node, NodeSpec};
 use crate::verdict::{Durations, Report, log_progress};
 
 /// Number of writes per start.
@@ -27,26 +27,26 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// must return all acknowledged writes immediately, after SIGKILL, and after SIGTERM.
 pub async fn run(
     server: &Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     count: usize,
     load: &str,
     bound: f64,
 ) -> anyhow::Result<Report> {
     let mut report = Report::new("first-starts");
-    let _load = Load::start(load, scratch.path())?;
+    let _load = BackgroundLoad::start(load, scratch.path())?;
     let (mut first_writes, mut ends) = (Durations::default(), Durations::default());
     let mut lowest_load = f64::INFINITY;
     let mut right = 0;
     for round in 1..=count {
-        if load != "none" && !Load::wait_until_above(bound).await? {
+        if load != "none" && !BackgroundLoad::wait_for_load_average(bound).await? {
             report.mark_inconclusive(format!("the load average did not rise above {bound}"));
             break;
         }
         lowest_load = lowest_load.min(procfs::load_average()?);
-        let spec = Spec::standalone(
+        let spec = NodeSpec::standalone(
             server.into(),
             1,
-            ports::pairs(1)?[0],
+            ports::free_port_pairs(1)?[0],
             scratch.path().join(format!("start{round}")),
         )?;
         let mut node = Node::new(spec);
@@ -65,13 +65,13 @@ pub async fn run(
         ));
         std::fs::remove_dir_all(&node.spec.directory)?;
     }
-    report.figure(
+    report.add_measurement(
         "starts that served all acknowledged writes",
         format!("{right} of {count}"),
     );
-    report.figure("from start to first acknowledged write", &first_writes);
-    report.figure("from SIGTERM to exit", &ends);
-    report.figure("lowest load average at a start", format!("{lowest_load:.1}"));
+    report.add_measurement("from start to first acknowledged write", &first_writes);
+    report.add_measurement("from SIGTERM to exit", &ends);
+    report.add_measurement("lowest load average at a start", format!("{lowest_load:.1}"));
     report.require(right > 0, || "no start succeeded".to_owned());
     Ok(report)
 }

@@ -11,13 +11,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use loadtest::{ports, procfs};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cluster::START_TIMEOUT;
-use crate::node::{Node, Spec};
+use crate::node::{Node, NodeSpec};
 use crate::verdict::{Report, log_progress};
 
 use attacks::{ATTACKS, Attack, AttackContext};
@@ -49,13 +49,13 @@ pub struct Plan {
 /// Time without attacks before the first round.
 const BASELINE_DURATION: Duration = Duration::from_secs(8);
 /// Pause after a round. The server closes abandoned connections within 30 s, and then releases their memory.
-const SETTLE: Duration = Duration::from_secs(36);
+const COOL_DOWN_PERIOD: Duration = Duration::from_secs(36);
 /// Maximum memory of the server at any time.
 const RSS_MAX_MIB: u64 = 768;
 /// Maximum additional memory after the second round, compared with that after the first.
 const GROWTH_MAX_MIB: u64 = 24;
 /// Maximum number of log lines about one attacker per minute.
-const LINES_MAX: usize = 4;
+const LOG_LINES_PER_ATTACKER_MAX: usize = 4;
 /// Data ID of a large config, for clients that send many queries and never read the responses.
 const LARGE_KEY: &str = "large";
 const LARGE_BYTES: usize = 512 << 10;
@@ -66,15 +66,20 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Names of all attacks.
 #[must_use]
-pub fn names() -> Vec<&'static str> {
+pub fn attack_names() -> Vec<&'static str> {
     ATTACKS.iter().map(|attack| attack.name).collect()
 }
 
 /// Runs two rounds of attacks against one server.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("hostile");
-    report.figure("seed", plan.seed);
-    let spec = Spec::standalone(server.into(), 1, ports::pairs(1)?[0], scratch.path().join("node"))?;
+    report.add_measurement("seed", plan.seed);
+    let spec = NodeSpec::standalone(
+        server.into(),
+        1,
+        ports::free_port_pairs(1)?[0],
+        scratch.path().join("node"),
+    )?;
     let mut node = Node::new(spec);
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
@@ -92,13 +97,21 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let mut clients = JoinSet::new();
     for number in 0..3 {
         let key = |kind: &str| format!("{kind}-{number}");
-        clients.spawn(well_behaved::over_grpc(http, key("grpc"), diaries[0].1.clone()));
-        clients.spawn(well_behaved::listening(
+        clients.spawn(well_behaved::run_grpc_client(
+            http,
+            key("grpc"),
+            diaries[0].1.clone(),
+        ));
+        clients.spawn(well_behaved::run_listener(
             http,
             key("listened"),
             diaries[1].1.clone(),
         ));
-        clients.spawn(well_behaved::over_http(http, key("http"), diaries[2].1.clone()));
+        clients.spawn(well_behaved::run_http_client(
+            http,
+            key("http"),
+            diaries[2].1.clone(),
+        ));
         clients.spawn(naming::run_naming_client(
             http,
             key("registered"),
@@ -106,16 +119,16 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         ));
     }
     sleep(BASELINE_DURATION).await;
-    let mut memory = Memory::default();
+    let mut memory = MemoryMonitor::default();
     memory.measure(&node)?;
-    report.figure("RSS before", format!("{} MiB", memory.now_mib));
+    report.add_measurement("RSS before", format!("{} MiB", memory.now_mib));
     let mut left = Vec::new();
     let mut counts: Vec<(Attack, Arc<AtomicU64>)> = selected_attacks(plan);
     for round in 1..=2 {
         set_under_attack(&diaries, true);
-        attack(&node, plan, round, &mut counts, &mut memory).await?;
+        run_attack_round(&node, plan, round, &mut counts, &mut memory).await?;
         set_under_attack(&diaries, false);
-        memory.watch(&node, Instant::now() + SETTLE).await?;
+        memory.watch(&node, Instant::now() + COOL_DOWN_PERIOD).await?;
         left.push(memory.now_mib);
         log_progress(format!(
             "round {round}: {} MiB now, {} MiB peak",
@@ -127,8 +140,8 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         .for_each(|(_, diary)| diary.ends.store(true, Ordering::Relaxed));
     while clients.join_next().await.is_some() {}
 
-    report.figure("peak RSS", format!("{} MiB", memory.most_mib));
-    report.figure("RSS after each round", format!("{left:?} MiB"));
+    report.add_measurement("peak RSS", format!("{} MiB", memory.most_mib));
+    report.add_measurement("RSS after each round", format!("{left:?} MiB"));
     check_memory(&mut report, &left, memory.most_mib);
     for (name, diary) in &diaries {
         check_clients(&mut report, name, diary, plan.p99_max);
@@ -154,7 +167,7 @@ fn selected_attacks(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
 }
 
 /// Loopback address of an attack.
-fn source(attack: &str) -> Ipv4Addr {
+fn attack_source_address(attack: &str) -> Ipv4Addr {
     let place = ATTACKS.iter().position(|known| known.name == attack);
     Ipv4Addr::new(
         127,
@@ -164,19 +177,19 @@ fn source(attack: &str) -> Ipv4Addr {
     )
 }
 
-async fn attack(
+async fn run_attack_round(
     node: &Node,
     plan: &Plan,
     round: u64,
     counts: &mut [(Attack, Arc<AtomicU64>)],
-    memory: &mut Memory,
+    memory: &mut MemoryMonitor,
 ) -> anyhow::Result<()> {
     let until = Instant::now() + plan.attacked;
     let mut dice = SeededRng::new(plan.seed + round);
     let mut strangers = JoinSet::new();
     for (attack, done) in counts.iter() {
         let stage = AttackContext {
-            from: source(attack.name),
+            from: attack_source_address(attack.name),
             to: loadtest::grpc::grpc_address(node.spec.address()),
             until,
             silent: plan.silent,
@@ -193,12 +206,12 @@ async fn attack(
 
 /// Resident memory of the server.
 #[derive(Debug, Default)]
-struct Memory {
+struct MemoryMonitor {
     now_mib: u64,
     most_mib: u64,
 }
 
-impl Memory {
+impl MemoryMonitor {
     fn measure(&mut self, node: &Node) -> anyhow::Result<()> {
         let pids: Vec<u32> = node.pid().into_iter().collect();
         self.now_mib = procfs::usage(&pids)?.rss_bytes >> 20;
@@ -232,9 +245,9 @@ fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
 
 fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
     let found = diary.results();
-    report.figure(&format!("{name}, quiet"), &found.quiet);
-    report.figure(&format!("{name}, under attack"), &found.attacked);
-    report.figure(&format!("{name}, errors"), found.errors.len());
+    report.add_measurement(&format!("{name}, quiet"), &found.quiet);
+    report.add_measurement(&format!("{name}, under attack"), &found.attacked);
+    report.add_measurement(&format!("{name}, errors"), found.errors.len());
     for error in &found.errors {
         report.add_violation(error.clone());
     }
@@ -248,7 +261,7 @@ fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_ma
 }
 
 fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) {
-    report.figure("log lines", log.lines().count());
+    report.add_measurement("log lines", log.lines().count());
     if log.contains("panicked") {
         report.add_violation("the server panicked: see its log");
     }
@@ -256,10 +269,10 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         let done = done.load(Ordering::Relaxed);
         // Includes the character after the address. Otherwise the address ending in 1 would be found in one ending in
         // 10.
-        let who = format!("{}:", source(attack.name));
+        let who = format!("{}:", attack_source_address(attack.name));
         let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
         let first = lines.first().copied().unwrap_or("not mentioned in the log");
-        report.figure(
+        report.add_measurement(
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),
         );
@@ -267,7 +280,7 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         if attack.logged && lines.is_empty() {
             report.add_violation(format!("{}: the log does not identify the source", attack.name));
         }
-        if lines.len() > LINES_MAX {
+        if lines.len() > LOG_LINES_PER_ATTACKER_MAX {
             report.add_violation(format!("{}: {} lines in the log", attack.name, lines.len()));
         }
     }

@@ -11,7 +11,7 @@ const QUARANTINE_DIR: &str = "aside";
 
 /// All directories and files of a data directory, keyed by relative path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Image {
+pub struct DataDirImage {
     /// The directories. The root is the empty path.
     pub directories: BTreeSet<PathBuf>,
     /// The files.
@@ -44,29 +44,29 @@ impl Content {
     }
 }
 
-impl Image {
+impl DataDirImage {
     /// Reads the data directory of a stopped node.
-    pub fn read(folder: &Path) -> io::Result<Self> {
+    pub fn read(dir: &Path) -> io::Result<Self> {
         let mut image = Self::default();
-        for (path, metadata) in entries(folder)? {
+        for (path, metadata) in entries(dir)? {
             if metadata.is_dir() {
                 image.directories.insert(path);
             } else {
-                let content = Content::new(fs::read(folder.join(&path))?);
+                let content = Content::new(fs::read(dir.join(&path))?);
                 image.files.insert(path, content);
             }
         }
         Ok(image)
     }
 
-    /// Replaces `folder` with this image.
-    pub fn write(&self, folder: &Path) -> io::Result<()> {
-        ignore_not_found(fs::remove_dir_all(folder))?;
+    /// Replaces `dir` with this image.
+    pub fn write(&self, dir: &Path) -> io::Result<()> {
+        ignore_not_found(fs::remove_dir_all(dir))?;
         for directory in &self.directories {
-            fs::create_dir_all(folder.join(directory))?;
+            fs::create_dir_all(dir.join(directory))?;
         }
         for (path, content) in &self.files {
-            let mut file = File::create(folder.join(path))?;
+            let mut file = File::create(dir.join(path))?;
             file.write_all(&content.used)?;
             file.set_len(content.length)?;
         }
@@ -76,7 +76,7 @@ impl Image {
     /// Returns the tables and journals of this image whose bytes are neither at the same path in `later`, nor in its
     /// quarantine directory.
     #[must_use]
-    pub fn lost_in(&self, later: &Image) -> Vec<PathBuf> {
+    pub fn lost_files(&self, later: &DataDirImage) -> Vec<PathBuf> {
         let aside = || {
             later
                 .files
@@ -126,8 +126,8 @@ pub fn is_journal_tail(name: &str) -> bool {
 }
 
 /// Returns the names of the direct children of the quarantine directory (`aside/`) in this data directory.
-pub fn quarantined_names(folder: &Path) -> io::Result<Vec<String>> {
-    let listing = ignore_not_found(fs::read_dir(folder.join(QUARANTINE_DIR)))?
+pub fn quarantined_names(dir: &Path) -> io::Result<Vec<String>> {
+    let listing = ignore_not_found(fs::read_dir(dir.join(QUARANTINE_DIR)))?
         .into_iter()
         .flatten();
     listing
@@ -136,20 +136,20 @@ pub fn quarantined_names(folder: &Path) -> io::Result<Vec<String>> {
 }
 
 /// Counts the files under `database` (`wal` or `state`) that match `is_kind`.
-pub fn count(folder: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::Result<usize> {
-    let all = entries(&folder.join(database))?;
+pub fn count_files(dir: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::Result<usize> {
+    let all = entries(&dir.join(database))?;
     Ok(all.iter().filter(|(path, _)| is_kind(path)).count())
 }
 
 /// Lists the directory recursively, with relative paths. Skips entries that a running server deletes concurrently.
-pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
+pub fn entries(dir: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
     let (mut found, mut waiting) = (Vec::new(), vec![PathBuf::new()]);
     while let Some(path) = waiting.pop() {
-        let Some(metadata) = ignore_not_found(fs::symlink_metadata(folder.join(&path)))? else {
+        let Some(metadata) = ignore_not_found(fs::symlink_metadata(dir.join(&path)))? else {
             continue;
         };
         if metadata.is_dir() {
-            for entry in ignore_not_found(fs::read_dir(folder.join(&path)))?
+            for entry in ignore_not_found(fs::read_dir(dir.join(&path)))?
                 .into_iter()
                 .flatten()
             {
@@ -188,8 +188,8 @@ pub fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) fn image(files: &[(&str, &[u8])]) -> Image {
-        let mut image = Image::default();
+    pub(crate) fn image(files: &[(&str, &[u8])]) -> DataDirImage {
+        let mut image = DataDirImage::default();
         for (path, bytes) in files {
             let path = PathBuf::from(path);
             image
@@ -202,22 +202,22 @@ pub(crate) mod tests {
 
     #[test]
     fn image_replaces_directory_and_round_trips() {
-        let scratch = loadtest::process::Scratch::new(None, "jepsen-image").expect("scratch");
-        let folder = scratch.path().join("db");
-        image(&[("aside/1-old", b"old")]).write(&folder).expect("written");
-        assert_eq!(quarantined_names(&folder).expect("listed"), ["1-old"]);
+        let scratch = loadtest::process::ScratchDir::new(None, "jepsen-image").expect("scratch");
+        let dir = scratch.path().join("db");
+        image(&[("aside/1-old", b"old")]).write(&dir).expect("written");
+        assert_eq!(quarantined_names(&dir).expect("listed"), ["1-old"]);
         let journal = [&b"entries"[..], &[0; 10_000]].concat();
         let wanted = image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
-        wanted.write(&folder).expect("written");
-        assert_eq!(fs::read(folder.join("wal/0.jnl")).expect("read"), journal);
-        assert_eq!(Image::read(&folder).expect("read"), wanted);
-        assert!(quarantined_names(&folder).expect("listed").is_empty());
+        wanted.write(&dir).expect("written");
+        assert_eq!(fs::read(dir.join("wal/0.jnl")).expect("read"), journal);
+        assert_eq!(DataDirImage::read(&dir).expect("read"), wanted);
+        assert!(quarantined_names(&dir).expect("listed").is_empty());
     }
 
     #[test]
     fn table_is_lost_unless_in_place_or_quarantined() {
         let before = image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
-        let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
+        let lost = |files: &[(&str, &[u8])]| before.lost_files(&image(files)).len();
         assert_eq!(lost(&[("state/tables/1", b"rows")]), 0);
         assert_eq!(lost(&[("aside/1-state/tables/1", b"rows")]), 0);
         assert_eq!(lost(&[("mark", b"vote")]), 1);
@@ -228,7 +228,7 @@ pub(crate) mod tests {
     #[test]
     fn journal_may_grow_but_truncation_requires_copy() {
         let before = image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
-        let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
+        let lost = |files: &[(&str, &[u8])]| before.lost_files(&image(files)).len();
         assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);
         assert_eq!(lost(&[("wal/0.jnl", b"one\0"), ("aside/1-end", b"\0two")]), 0);
         assert_eq!(lost(&[("wal/0.jnl", b"one\0")]), 1);

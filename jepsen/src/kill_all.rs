@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
@@ -22,21 +22,21 @@ const RATE: f64 = 50.0;
 /// writes.
 pub async fn run(
     server: &Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     nodes: usize,
     rounds: usize,
     seed: u64,
 ) -> anyhow::Result<Report> {
     let mut report = Report::new("kill-all");
-    report.figure("seed", seed);
-    let mut cluster = Cluster::on_loopback(server, nodes, scratch.path()).await?;
+    report.add_measurement("seed", seed);
+    let mut cluster = Cluster::start_on_loopback(server, nodes, scratch.path()).await?;
     let ledger = Arc::new(Ledger::default());
     let mut dice = SeededRng::new(seed);
     let mut recoveries = Durations::default();
     for round in 1..=rounds {
         let before = ledger.count(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
-        sleep(Duration::from_millis(dice.between(1000, 3000))).await;
+        sleep(Duration::from_millis(dice.next_in_range(1000, 3000))).await;
         for node in &mut cluster.nodes {
             node.kill()?;
         }
@@ -61,8 +61,8 @@ pub async fn run(
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("after the last round: {error:#}"));
     }
-    report.figure("rounds", recoveries.count());
-    report.figure("from kill to writes on all nodes", &recoveries);
+    report.add_measurement("rounds", recoveries.count());
+    report.add_measurement("from kill to writes on all nodes", &recoveries);
     ledger.check(&cluster.addresses(), &mut report).await;
     report.require(recoveries.count() == rounds, || {
         "not all rounds were completed".to_owned()

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk_probe::DiskProbe;
-use crate::ledger::{Ledger, WriteOutcome, Writers, first_acknowledged};
-use crate::node::POLL;
+use crate::ledger::{Ledger, WriteOutcome, Writers, time_to_first_acknowledged_write};
+use crate::node::POLL_INTERVAL;
 use crate::verdict::{Durations, Report, log_progress};
 
 /// Guaranteed p99 of the time from the kill until the first acknowledged write.
-pub const FAILOVER_P99: Duration = Duration::from_millis(1500);
+pub const FAILOVER_P99_MAX: Duration = Duration::from_millis(1500);
 
 /// Longest fsync for which a failover time is still evaluated. A failover requires two persisted votes, so a slower
 /// fsync makes the time meaningless for the server. Such a failover is reported but not evaluated.
@@ -37,7 +37,7 @@ pub struct Plan {
     pub rate: f64,
     /// Seed of the pauses between the kills.
     pub seed: u64,
-    /// Maximum p99 failover time, usually [`FAILOVER_P99`]. With `None`, failovers are only measured.
+    /// Maximum p99 failover time, usually [`FAILOVER_P99_MAX`]. With `None`, failovers are only measured.
     pub failover_p99: Option<Duration>,
 }
 
@@ -46,10 +46,10 @@ const WRITES_PER_KILL: usize = 10;
 
 /// Kills the leader `count` times while clients write to all nodes, and restarts it each time. At the end every node
 /// must have all acknowledged writes.
-pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("leader-kill");
-    report.figure("seed", plan.seed);
-    let mut cluster = Cluster::on_loopback(server, plan.nodes, scratch.path()).await?;
+    report.add_measurement("seed", plan.seed);
+    let mut cluster = Cluster::start_on_loopback(server, plan.nodes, scratch.path()).await?;
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let writers = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
@@ -58,7 +58,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     let probe = DiskProbe::start(scratch.path())?;
     for kill in 1..=plan.count {
         // The kill happens at a random time, so that it hits every phase of a batch and of a heartbeat.
-        sleep(Duration::from_millis(dice.between(300, 1000))).await;
+        sleep(Duration::from_millis(dice.next_in_range(300, 1000))).await;
         wait_for_writes(&ledger, kill * WRITES_PER_KILL).await;
         let leader = match cluster.wait_for_leader(HEAL_TIMEOUT).await {
             Ok(leader) => leader,
@@ -75,9 +75,9 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
             .enumerate()
             .filter(|(place, _)| *place != leader)
             .collect();
-        match first_acknowledged(&ledger, &survivors, killed, FAILOVER_TIMEOUT).await {
+        match time_to_first_acknowledged_write(&ledger, &survivors, killed, FAILOVER_TIMEOUT).await {
             Some(taken) => {
-                let stall = probe.slowest(killed.into_std(), (killed + taken).into_std());
+                let stall = probe.slowest_sync(killed.into_std(), (killed + taken).into_std());
                 log_kill(kill, plan.count, leader + 1, taken, stall);
                 failovers.add(taken);
                 if stall < DISK_STALL_THRESHOLD {
@@ -101,10 +101,10 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("after the last kill: {error:#}"));
     }
-    report.figure("leaders killed", failovers.count());
-    report.figure("first acknowledged write after a kill", &failovers);
-    report.figure("of these, without a disk stall", &on_a_sound_disk);
-    report.figure(
+    report.add_measurement("leaders killed", failovers.count());
+    report.add_measurement("first acknowledged write after a kill", &failovers);
+    report.add_measurement("of these, without a disk stall", &on_a_sound_disk);
+    report.add_measurement(
         "disk sync latency, measured alongside the servers",
         probe.durations(),
     );
@@ -132,7 +132,7 @@ fn check_minimum_load(kills: usize, wanted: usize, writes: usize, report: &mut R
 async fn wait_for_writes(ledger: &Ledger, count: usize) {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     while ledger.count(WriteOutcome::Done) < count && Instant::now() < deadline {
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -28,7 +28,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Number of concurrent reads per node during the check.
-const CHECKERS: usize = 16;
+const CHECK_CONCURRENCY: usize = 16;
 
 /// Outcome of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,19 +87,22 @@ impl Ledger {
 
     /// Number of writes with this outcome.
     #[must_use]
-    pub fn count(&self, said: WriteOutcome) -> usize {
-        self.copy().iter().filter(|line| line.said == said).count()
+    pub fn count(&self, output: WriteOutcome) -> usize {
+        self.entries_snapshot()
+            .iter()
+            .filter(|line| line.said == output)
+            .count()
     }
 
-    fn copy(&self) -> Vec<LedgerEntry> {
+    fn entries_snapshot(&self) -> Vec<LedgerEntry> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Waits until all started writes are recorded, for slightly longer than a writer's timeout.
     pub async fn wait_for_pending_writes(&self) {
         let deadline = Instant::now() + PROBE_TIMEOUT + Duration::from_secs(1);
-        let begun = self.next.load(Ordering::Relaxed);
-        while (self.copy().len() as u64) < begun && Instant::now() < deadline {
+        let started = self.next.load(Ordering::Relaxed);
+        while (self.entries_snapshot().len() as u64) < started && Instant::now() < deadline {
             sleep(Duration::from_millis(20)).await;
         }
     }
@@ -107,9 +110,9 @@ impl Ledger {
     /// Reads every write locally from every node, and reports writes that are missing, wrong, or present although
     /// rejected. A follower has 10 s to catch up. Also adds the counts to the report.
     pub async fn check(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
-        let lines = Arc::new(self.copy());
-        let of = |said| lines.iter().filter(|line| line.said == said).count();
-        report.figure(
+        let lines = Arc::new(self.entries_snapshot());
+        let of = |output| lines.iter().filter(|line| line.said == output).count();
+        report.add_measurement(
             "writes",
             format!(
                 "{} acknowledged, {} rejected, {} unknown",
@@ -123,11 +126,15 @@ impl Ledger {
             check_applied_once(&lines, *address, report).await;
         }
         for (place, address) in addresses.iter().enumerate() {
-            let checkers: Vec<_> = (0..CHECKERS)
+            let checkers: Vec<_> = (0..CHECK_CONCURRENCY)
                 .map(|first| {
-                    let part: Vec<LedgerEntry> =
-                        lines.iter().skip(first).step_by(CHECKERS).cloned().collect();
-                    tokio::spawn(check_part(part, *address, deadline))
+                    let part: Vec<LedgerEntry> = lines
+                        .iter()
+                        .skip(first)
+                        .step_by(CHECK_CONCURRENCY)
+                        .cloned()
+                        .collect();
+                    tokio::spawn(check_entries(part, *address, deadline))
                 })
                 .collect();
             for checker in checkers {
@@ -144,7 +151,7 @@ impl Ledger {
     }
 }
 
-async fn check_part(lines: Vec<LedgerEntry>, address: SocketAddr, deadline: Instant) -> Vec<String> {
+async fn check_entries(lines: Vec<LedgerEntry>, address: SocketAddr, deadline: Instant) -> Vec<String> {
     let mut client = Client::new(address, READ_TIMEOUT);
     let mut findings = Vec::new();
     for line in lines {
@@ -266,20 +273,20 @@ impl Writers {
 }
 
 /// Measures a failover. Sends a new write every 20 ms to the given nodes round-robin, each on its own connection, until
-/// one is acknowledged. Returns the time from `since` to that acknowledgement, or `None` after `patience`.
+/// one is acknowledged. Returns the time from `since` to that acknowledgement, or `None` after `timeout`.
 ///
 /// All writes are sent after the fault, so none can have been committed before it. They run concurrently, so a blocked
 /// write delays no other.
-pub async fn first_acknowledged(
+pub async fn time_to_first_acknowledged_write(
     ledger: &Arc<Ledger>,
     nodes: &[(usize, SocketAddr)],
     since: Instant,
-    patience: Duration,
+    timeout: Duration,
 ) -> Option<Duration> {
     const PROBE_INTERVAL: Duration = Duration::from_millis(20);
     let (answered, mut answers) = tokio::sync::mpsc::channel(1);
     let mut due = Instant::now();
-    let deadline = since + patience;
+    let deadline = since + timeout;
     for turn in 0_usize.. {
         let (node, address) = nodes[turn % nodes.len()];
         let (ledger, answered) = (Arc::clone(ledger), answered.clone());

@@ -17,14 +17,14 @@ const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Load that continues until this is dropped.
 #[derive(Debug)]
-pub struct Load {
+pub struct BackgroundLoad {
     spinners: Vec<JoinHandle<()>>,
     stop: Arc<AtomicBool>,
     /// A command that is repeated. It is killed with its process group.
     _command: Option<Child>,
 }
 
-impl Load {
+impl BackgroundLoad {
     /// Starts a load: `none`, `spin:N` (N busy threads), or a shell command that is restarted whenever it exits, such
     /// as `cargo build --release` after deleting the target directory.
     pub fn start(what: &str, directory: &Path) -> anyhow::Result<Self> {
@@ -38,7 +38,9 @@ impl Load {
             let count: usize = count
                 .parse()
                 .with_context(|| format!("load {what}: spin:N needs a number"))?;
-            load.spinners = (0..count).map(|_| spinner(Arc::clone(&load.stop))).collect();
+            load.spinners = (0..count)
+                .map(|_| spawn_busy_thread(Arc::clone(&load.stop)))
+                .collect();
         } else if what != "none" {
             let program = Program {
                 path: "/bin/sh".into(),
@@ -53,7 +55,7 @@ impl Load {
     }
 
     /// Waits until the load average is above `bound`. Returns false if this takes more than four minutes.
-    pub async fn wait_until_above(bound: f64) -> anyhow::Result<bool> {
+    pub async fn wait_for_load_average(bound: f64) -> anyhow::Result<bool> {
         let deadline = Instant::now() + RAMP_UP_TIMEOUT;
         while procfs::load_average()? <= bound {
             if Instant::now() > deadline {
@@ -65,7 +67,7 @@ impl Load {
     }
 }
 
-fn spinner(stop: Arc<AtomicBool>) -> JoinHandle<()> {
+fn spawn_busy_thread(stop: Arc<AtomicBool>) -> JoinHandle<()> {
     std::thread::spawn(move || {
         let mut sum = 0_u64;
         while !stop.load(Ordering::Relaxed) {
@@ -76,7 +78,7 @@ fn spinner(stop: Arc<AtomicBool>) -> JoinHandle<()> {
     })
 }
 
-impl Drop for Load {
+impl Drop for BackgroundLoad {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         for spinner in self.spinners.drain(..) {

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use loadtest::http::encode;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT};
-use crate::node::POLL;
-use crate::upgrade::replace;
+use crate::node::POLL_INTERVAL;
+use crate::upgrade::replace_binary;
 use crate::verdict::{Report, log_progress};
 use applications::{AccessToken, Applications};
 
@@ -25,7 +25,7 @@ const NODES: usize = 3;
 const PASSWORD: &str = "correct horse battery";
 const ADMINISTRATOR: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
 /// User of the applications.
-const APPLICATION: &str = "application";
+const APPLICATION_USER: &str = "application";
 /// Maximum time until the server lists an idle unauthenticated connection.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the applications run after each step.
@@ -41,13 +41,13 @@ pub struct Plan {
 }
 
 /// Upgrades the cluster, creates the users, enforces authentication, and restarts every node once more.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("logins");
-    let mut cluster = Cluster::on_loopback(&plan.from, NODES, scratch.path()).await?;
+    let mut cluster = Cluster::start_on_loopback(&plan.from, NODES, scratch.path()).await?;
     let applications = Applications::start(&cluster.addresses(), plan.patience);
     applications.wait_until_listed(HEAL_TIMEOUT).await?;
     for node in &mut cluster.nodes {
-        replace(node, server, Some(ADMINISTRATOR)).await?;
+        replace_binary(node, server, Some(ADMINISTRATOR)).await?;
         log_progress(format!("node {}: upgraded", node.spec.id));
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
@@ -57,13 +57,13 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         administrator.unauthenticated_clients(0).await?,
         applications.expected_unauthenticated(),
     );
-    report.figure("unauthenticated applications", noted.len());
+    report.add_measurement("unauthenticated applications", noted.len());
     report.require(noted == known, || {
         format!("observed unauthenticated applications {noted:?}, expected {known:?}")
     });
 
     administrator.create_user().await?;
-    let token = administrator.token_of(APPLICATION).await?;
+    let token = administrator.user_token(APPLICATION_USER).await?;
     applications.log_in(AccessToken(token)).await;
     let since = wall_ms();
     sleep(OBSERVATION_PERIOD).await;
@@ -110,7 +110,7 @@ async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
             "node {} is not ready: {answer:?}",
             node.spec.id
         );
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -135,19 +135,19 @@ impl Administrator {
         };
         let deadline = Instant::now() + HEAL_TIMEOUT;
         loop {
-            match administrator.token_of("nacos").await {
+            match administrator.user_token("nacos").await {
                 Ok(token) => {
                     administrator.token = token;
                     return Ok(administrator);
                 }
                 Err(error) if Instant::now() > deadline => return Err(error),
-                Err(_) => sleep(POLL).await,
+                Err(_) => sleep(POLL_INTERVAL).await,
             }
         }
     }
 
     /// Returns the token of a user. All users in this scenario have the same password.
-    async fn token_of(&mut self, user: &str) -> anyhow::Result<String> {
+    async fn user_token(&mut self, user: &str) -> anyhow::Result<String> {
         let form = encode(&[("username", user), ("password", PASSWORD)]);
         let Outcome::Done(reply) = self.client.post("/nacos/v1/auth/login", &form).await else {
             anyhow::bail!("no response to the login request");
@@ -178,16 +178,16 @@ impl Administrator {
         let late = rows
             .iter()
             .filter(|row| row["lastMs"].as_i64().is_some_and(|last| last >= since_ms));
-        Ok(late.map(applications::name_of).collect())
+        Ok(late.map(applications::application_identifier).collect())
     }
 
     async fn create_user(&mut self) -> anyhow::Result<()> {
-        let user = [("username", APPLICATION), ("password", PASSWORD)];
+        let user = [("username", APPLICATION_USER), ("password", PASSWORD)];
         self.request("POST", "/nacos/v1/auth/users", &user).await?;
-        let role = [("username", APPLICATION), ("role", APPLICATION)];
+        let role = [("username", APPLICATION_USER), ("role", APPLICATION_USER)];
         self.request("POST", "/nacos/v1/auth/roles", &role).await?;
         let permission = [
-            ("role", APPLICATION),
+            ("role", APPLICATION_USER),
             ("resource", "public:*:*"),
             ("action", "rw"),
         ];

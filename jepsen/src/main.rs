@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 
-use jepsen::chaos::faults::Group;
-use jepsen::chaos::network::{self, Kind};
+use jepsen::chaos::faults::FaultGroup;
+use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
     announcement, chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins,
@@ -53,7 +53,7 @@ enum Scenario {
         own_ports: bool,
     },
     /// Inject seeded faults while instances register, move and deregister; check that exactly the live ones are listed.
-    Naming(Naming),
+    Naming(NamingArguments),
     /// Test a degraded cluster: full or stalled disks, broken links, clock skew, corrupt members (requires root).
     Degraded(degraded::Plan),
     /// Start servers with empty data directories on a busy machine; check that each serves its acknowledged writes.
@@ -69,7 +69,7 @@ enum Scenario {
         load_average: f64,
     },
     /// Kill the leader under load; check that no acknowledged write is lost and that failover is fast.
-    LeaderKill(LeaderKill),
+    LeaderKill(LeaderKillArguments),
     /// Kill the leader at the scheduled time of a change; check that the change is published exactly once.
     GivenTime {
         /// Number of kills.
@@ -86,9 +86,9 @@ enum Scenario {
         seed: u64,
     },
     /// Kill all nodes simultaneously under load; check that no acknowledged write is lost.
-    KillAll(Rounds),
+    KillAll(RoundsArguments),
     /// Like kill-all, but also discard unsynced data (requires root and loop devices).
-    PowerCut(Rounds),
+    PowerCut(RoundsArguments),
     /// Repeatedly fill a data volume with configs and free it by deleting them (requires root).
     SmallVolume {
         /// Volume sizes in MiB; one run per size.
@@ -117,7 +117,7 @@ enum Scenario {
         rate: f64,
     },
     /// Run a rolling upgrade of three nodes from an older version, a rollback and a second upgrade, under load.
-    Upgrade(Upgrade),
+    Upgrade(UpgradeArguments),
     /// Upgrade a cluster of an older version, then enforce authentication; check that no application is rejected.
     Logins {
         /// Binary of the older version.
@@ -144,11 +144,11 @@ enum Scenario {
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
     /// Inject seeded faults while clients read, write and compare-and-set registers; check linearizability.
-    Chaos(Chaos),
+    Chaos(ChaosArguments),
     /// Check that chaos or naming detects each bug of a server built with `--features seeded-bugs`.
-    Seeded(Seeded),
+    Seeded(SeededArguments),
     /// Send hostile traffic to the gRPC port; check that well-behaved clients are still served.
-    Hostile(Hostile),
+    Hostile(HostileArguments),
     /// Check that misconfigured servers report clear, actionable errors.
     Errors {
         /// Run only these cases.
@@ -158,7 +158,7 @@ enum Scenario {
 }
 
 #[derive(Debug, Args)]
-struct LeaderKill {
+struct LeaderKillArguments {
     /// Number of kills.
     #[arg(long, default_value_t = 50)]
     count: usize,
@@ -177,7 +177,7 @@ struct LeaderKill {
 }
 
 #[derive(Debug, Args)]
-struct Upgrade {
+struct UpgradeArguments {
     /// Binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     from: PathBuf,
@@ -199,7 +199,7 @@ struct Upgrade {
 }
 
 #[derive(Debug, Args)]
-struct Chaos {
+struct ChaosArguments {
     /// Seed for all random choices. It is printed for reproduction [default: random].
     #[arg(long)]
     seed: Option<u64>,
@@ -214,7 +214,7 @@ struct Chaos {
     nodes: usize,
     /// Faults that must occur [default: all that this machine supports].
     #[arg(long, value_enum, value_delimiter = ',')]
-    faults: Option<Vec<Group>>,
+    faults: Option<Vec<FaultGroup>>,
     /// Multiplier for the start, recovery and shutdown timeouts. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     patience: u32,
@@ -222,15 +222,15 @@ struct Chaos {
     #[arg(long, default_value_t = 0)]
     again: u64,
     /// How to simulate network partitions.
-    #[arg(long, value_enum, default_value_t = Kind::Auto)]
-    network: Kind,
+    #[arg(long, value_enum, default_value_t = PartitionMethod::Auto)]
+    network: PartitionMethod,
     /// Output directory for history.json, timeline.html and report.json, with one subdirectory per seed.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
 }
 
 #[derive(Debug, Args)]
-struct Naming {
+struct NamingArguments {
     /// Seed for all random choices. It is printed for reproduction [default: random].
     #[arg(long)]
     seed: Option<u64>,
@@ -244,8 +244,8 @@ struct Naming {
     #[arg(long, default_value_t = 3)]
     nodes: usize,
     /// Faults that must occur: kill, pause, partition. Use `--faults=` for none.
-    #[arg(long, value_delimiter = ',', default_value = "kill,pause,partition", value_parser = naming_fault)]
-    faults: Vec<Option<Group>>,
+    #[arg(long, value_delimiter = ',', default_value = "kill,pause,partition", value_parser = parse_naming_fault)]
+    faults: Vec<Option<FaultGroup>>,
     /// Multiplier for the start, recovery and shutdown timeouts. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     patience: u32,
@@ -253,8 +253,8 @@ struct Naming {
     #[arg(long, default_value_t = 0)]
     again: u64,
     /// How to simulate network partitions.
-    #[arg(long, value_enum, default_value_t = Kind::Auto)]
-    network: Kind,
+    #[arg(long, value_enum, default_value_t = PartitionMethod::Auto)]
+    network: PartitionMethod,
     /// Seconds for which the final instance lists must remain stable. The default covers the maximum delay of a late
     /// change.
     #[arg(long, default_value_t = naming::STABILITY_PERIOD.as_secs())]
@@ -265,18 +265,18 @@ struct Naming {
 }
 
 /// Parses a group of faults that can affect instances. An empty string means no faults.
-fn naming_fault(word: &str) -> Result<Option<Group>, String> {
+fn parse_naming_fault(word: &str) -> Result<Option<FaultGroup>, String> {
     match word {
         "" => Ok(None),
-        "kill" => Ok(Some(Group::Kill)),
-        "pause" => Ok(Some(Group::Pause)),
-        "partition" => Ok(Some(Group::Partition)),
+        "kill" => Ok(Some(FaultGroup::Kill)),
+        "pause" => Ok(Some(FaultGroup::Pause)),
+        "partition" => Ok(Some(FaultGroup::Partition)),
         _ => Err("expected kill, pause or partition".to_owned()),
     }
 }
 
 #[derive(Debug, Args)]
-struct Hostile {
+struct HostileArguments {
     /// Seed for all random choices.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -284,7 +284,7 @@ struct Hostile {
     #[arg(long, default_value_t = 30)]
     seconds: u64,
     /// Run only these attacks.
-    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(hostile::names()))]
+    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(hostile::attack_names()))]
     only: Vec<String>,
     /// Number of connections that send nothing.
     #[arg(long, default_value_t = 2_000)]
@@ -304,7 +304,7 @@ struct Hostile {
 }
 
 #[derive(Debug, Args)]
-struct Seeded {
+struct SeededArguments {
     /// Test only these bugs.
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
@@ -318,15 +318,15 @@ struct Seeded {
     #[arg(long, default_value_t = 8)]
     runs: u64,
     /// How to simulate network partitions.
-    #[arg(long, value_enum, default_value_t = Kind::Auto)]
-    network: Kind,
+    #[arg(long, value_enum, default_value_t = PartitionMethod::Auto)]
+    network: PartitionMethod,
     /// Output directory for history.json, timeline.html and report.json, with one subdirectory per bug and seed.
     #[arg(long, default_value = "target/chaos")]
     output: PathBuf,
 }
 
 #[derive(Debug, Args)]
-struct Rounds {
+struct RoundsArguments {
     /// Number of rounds.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
@@ -359,10 +359,10 @@ fn try_main() -> anyhow::Result<u8> {
     };
     // This must run before any thread or directory is created, since it may re-execute the command inside a namespace.
     match &mut arguments.scenario {
-        Scenario::Chaos(chaos) => chaos.network = network::enter(chaos.network)?,
-        Scenario::Seeded(seeded) => seeded.network = network::enter(seeded.network)?,
-        Scenario::Naming(naming) => naming.network = network::enter(naming.network)?,
-        Scenario::Degraded(plan) => plan.network = network::enter(Kind::Auto)?,
+        Scenario::Chaos(chaos) => chaos.network = network::enter_network_namespace(chaos.network)?,
+        Scenario::Seeded(seeded) => seeded.network = network::enter_network_namespace(seeded.network)?,
+        Scenario::Naming(naming) => naming.network = network::enter_network_namespace(naming.network)?,
+        Scenario::Degraded(plan) => plan.network = network::enter_network_namespace(PartitionMethod::Auto)?,
         _ => {}
     }
     let server = std::fs::canonicalize(&arguments.server).with_context(|| {
@@ -371,7 +371,7 @@ fn try_main() -> anyhow::Result<u8> {
             arguments.server.display()
         )
     })?;
-    let mut scratch = Scratch::new(arguments.scratch.as_deref(), "jepsen")?;
+    let mut scratch = ScratchDir::new(arguments.scratch.as_deref(), "jepsen")?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -393,20 +393,20 @@ fn try_main() -> anyhow::Result<u8> {
     Ok(report.exit_code())
 }
 
-async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) -> anyhow::Result<Report> {
+async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     match scenario {
         Scenario::Announcement { own_ports } => announcement::run(server, scratch, own_ports).await,
         Scenario::NamingAnnouncement { own_ports } => {
             naming::announcement::run(server, scratch, own_ports).await
         }
-        Scenario::Naming(naming) => naming_runs(server, scratch, naming).await,
+        Scenario::Naming(naming) => run_naming_series(server, scratch, naming).await,
         Scenario::Degraded(plan) => degraded::run(server, scratch, &plan).await,
         Scenario::FirstStarts {
             count,
             load,
             load_average,
         } => first_starts::run(server, scratch, count, &load, load_average).await,
-        Scenario::LeaderKill(kills) => kill_leaders(server, scratch, kills).await,
+        Scenario::LeaderKill(kills) => run_leader_kill(server, scratch, kills).await,
         Scenario::GivenTime {
             count,
             clocks,
@@ -422,10 +422,10 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
             };
             scheduled_release::run(server, scratch, plan).await
         }
-        Scenario::KillAll(Rounds { rounds, nodes, seed }) => {
+        Scenario::KillAll(RoundsArguments { rounds, nodes, seed }) => {
             kill_all::run(server, scratch, nodes, rounds, seed).await
         }
-        Scenario::PowerCut(Rounds { rounds, nodes, seed }) => {
+        Scenario::PowerCut(RoundsArguments { rounds, nodes, seed }) => {
             power_cut::run(server, scratch, nodes, rounds, seed).await
         }
         Scenario::SmallVolume { size, rounds } => small_volume::run(server, scratch, &size, rounds).await,
@@ -447,7 +447,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
         Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
         Scenario::QuietYear(plan) => quiet_year::run(server, scratch, &plan).await,
         Scenario::Syncs => syncs::run(server, scratch).await,
-        Scenario::Chaos(chaos) => chaos_runs(server, scratch, chaos).await,
+        Scenario::Chaos(chaos) => run_chaos_series(server, scratch, chaos).await,
         Scenario::Seeded(seeded) => run_seeded_bugs(server, scratch, seeded).await,
         Scenario::Hostile(hostile) => run_hostile(server, scratch, hostile).await,
         Scenario::Errors { only } => errors::run(server, scratch, &only).await,
@@ -459,10 +459,10 @@ fn older_binary(from: &std::path::Path) -> anyhow::Result<PathBuf> {
         .with_context(|| format!("{}: specify the older server binary with --from", from.display()))
 }
 
-async fn kill_leaders(
+async fn run_leader_kill(
     server: &std::path::Path,
-    scratch: &Scratch,
-    kills: LeaderKill,
+    scratch: &ScratchDir,
+    kills: LeaderKillArguments,
 ) -> anyhow::Result<Report> {
     let plan = leader_kill::Plan {
         nodes: kills.nodes,
@@ -470,15 +470,15 @@ async fn kill_leaders(
         writers: kills.writers,
         rate: kills.rate,
         seed: kills.seed,
-        failover_p99: Some(leader_kill::FAILOVER_P99),
+        failover_p99: Some(leader_kill::FAILOVER_P99_MAX),
     };
     leader_kill::run(server, scratch, plan).await
 }
 
 async fn run_upgrade(
     server: &std::path::Path,
-    scratch: &Scratch,
-    upgrade: Upgrade,
+    scratch: &ScratchDir,
+    upgrade: UpgradeArguments,
 ) -> anyhow::Result<Report> {
     let plan = upgrade::Plan {
         from: older_binary(&upgrade.from)?,
@@ -493,8 +493,8 @@ async fn run_upgrade(
 
 async fn run_hostile(
     server: &std::path::Path,
-    scratch: &Scratch,
-    hostile: Hostile,
+    scratch: &ScratchDir,
+    hostile: HostileArguments,
 ) -> anyhow::Result<Report> {
     if let Some(case) = hostile.case {
         let plan = hostile::overload::Plan {
@@ -518,8 +518,8 @@ async fn run_hostile(
 
 async fn run_seeded_bugs(
     server: &std::path::Path,
-    scratch: &Scratch,
-    seeded: Seeded,
+    scratch: &ScratchDir,
+    seeded: SeededArguments,
 ) -> anyhow::Result<Report> {
     let plan = seeded::Plan {
         only: seeded.only,
@@ -532,7 +532,7 @@ async fn run_seeded_bugs(
 }
 
 /// Successive runs, each with the next seed.
-struct Runs {
+struct RunSeries {
     seed: u64,
     passed: u64,
     wanted: u64,
@@ -541,7 +541,7 @@ struct Runs {
     table: Vec<String>,
 }
 
-impl Runs {
+impl RunSeries {
     fn new(seed: Option<u64>, wanted: u64, again: u64) -> Self {
         Self {
             seed: seed.unwrap_or_else(chaos::fresh_seed),
@@ -558,7 +558,7 @@ impl Runs {
     fn record_run(&mut self, report: Report, figure: &str) -> anyhow::Result<Option<Report>> {
         let (seed, verdict) = (self.seed, report.verdict());
         self.table
-            .push(format!("{seed}: {verdict}, {}", report.figure_of(figure)));
+            .push(format!("{seed}: {verdict}, {}", report.measurement(figure)));
         match verdict {
             Verdict::Passed => self.passed += 1,
             Verdict::Void if self.again > 0 => self.again -= 1,
@@ -576,12 +576,12 @@ impl Runs {
     }
 }
 
-async fn naming_runs(
+async fn run_naming_series(
     server: &std::path::Path,
-    scratch: &Scratch,
-    arguments: Naming,
+    scratch: &ScratchDir,
+    arguments: NamingArguments,
 ) -> anyhow::Result<Report> {
-    let mut runs = Runs::new(arguments.seed, arguments.runs, arguments.again);
+    let mut runs = RunSeries::new(arguments.seed, arguments.runs, arguments.again);
     loop {
         let seed = runs.seed;
         let plan = naming::Plan {
@@ -590,7 +590,7 @@ async fn naming_runs(
             nodes: arguments.nodes,
             faults: arguments.faults.iter().copied().flatten().collect(),
             network: arguments.network,
-            limits: chaos::ChaosTimeouts::scaled_by(arguments.patience),
+            limits: chaos::ChaosTimeouts::with_multiplier(arguments.patience),
             patience: arguments.patience,
             rest: Duration::from_secs(arguments.rest),
             environment: Vec::new(),
@@ -607,8 +607,12 @@ async fn naming_runs(
     }
 }
 
-async fn chaos_runs(server: &std::path::Path, scratch: &Scratch, chaos: Chaos) -> anyhow::Result<Report> {
-    let mut runs = Runs::new(chaos.seed, chaos.runs, chaos.again);
+async fn run_chaos_series(
+    server: &std::path::Path,
+    scratch: &ScratchDir,
+    chaos: ChaosArguments,
+) -> anyhow::Result<Report> {
+    let mut runs = RunSeries::new(chaos.seed, chaos.runs, chaos.again);
     loop {
         let seed = runs.seed;
         let plan = chaos::Plan {
@@ -619,7 +623,7 @@ async fn chaos_runs(server: &std::path::Path, scratch: &Scratch, chaos: Chaos) -
             network: chaos.network,
             write_timeout: None,
             environment: Vec::new(),
-            limits: chaos::ChaosTimeouts::scaled_by(chaos.patience),
+            limits: chaos::ChaosTimeouts::with_multiplier(chaos.patience),
         };
         log_progress(format!("chaos: seed {seed}"));
         let directory = scratch.path().join(format!("seed-{seed}"));
@@ -646,7 +650,7 @@ mod tests {
     fn documented_commands_parse() {
         let program = Arguments::command();
         let subcommands: Vec<&str> = program.get_subcommands().map(clap::Command::get_name).collect();
-        for arguments in loadtest::manual::commands("jepsen", &subcommands) {
+        for arguments in loadtest::manual::documented_commands("jepsen", &subcommands) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("jepsen".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -14,18 +14,21 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::Client;
 use crate::chaos::disks::Disks;
-use crate::chaos::faults::Group;
+use crate::chaos::faults::FaultGroup;
 use crate::chaos::history::History;
 use crate::chaos::nemesis::{FaultTargets, Nemesis};
-use crate::chaos::network::{Kind, Network};
-use crate::chaos::{ChaosTimeouts, form};
+use crate::chaos::network::{Network, PartitionMethod};
+use crate::chaos::{ChaosTimeouts, form_cluster};
 use crate::cluster::Cluster;
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::verdict::{Durations, Report, log_progress};
-use checker::{EXPIRY_SLACK, Findings, GRACE, QUIET_PERIOD};
+use checker::{EXPIRY_SLACK, Findings, LOST_NODE_GRACE_PERIOD, QUIET_PERIOD};
 use clients::{REQUEST_TIMEOUT, SERVICES, SharedState};
 use observers::SubscriberLists;
-use record::{EndReason, FaultPeriods, ListSource, ListedInstance, Log, Micros, Record, RequestKind, SECOND};
+use record::{
+    EndReason, FaultPeriods, ListSource, ListedInstance, Micros, RequestKind, RunRecord, SECOND,
+    SharedRunRecord,
+};
 
 pub mod announcement;
 pub mod checker;
@@ -62,9 +65,9 @@ pub struct Plan {
     /// Number of nodes.
     pub nodes: usize,
     /// Groups of faults that must happen.
-    pub faults: Vec<Group>,
+    pub faults: Vec<FaultGroup>,
     /// How partitions are simulated.
-    pub network: Kind,
+    pub network: PartitionMethod,
     /// Timeouts, including the maximum time until a started server responds.
     pub limits: ChaosTimeouts,
     /// Multiplier for the time within which nodes must return the same lists.
@@ -76,12 +79,12 @@ pub struct Plan {
 }
 
 /// Time after which nodes have dropped the records of lost nodes, so that none of those records may reappear.
-pub const STABILITY_PERIOD: Duration = Duration::from_micros(GRACE + QUIET_PERIOD);
+pub const STABILITY_PERIOD: Duration = Duration::from_micros(LOST_NODE_GRACE_PERIOD + QUIET_PERIOD);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
 pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("naming");
-    report.figure("seed", plan.seed);
+    report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
     fs::create_dir_all(output)?;
     let mut specs = Cluster::specs(&std::path::absolute(server)?, plan.nodes, directory)?;
@@ -89,25 +92,25 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         spec.extra.extend(plan.environment.iter().cloned());
     }
     let mut network = Network::create(plan.network, &mut specs, directory).await?;
-    report.figure("partition method", network.kind());
-    let mut cluster = form(specs, &network, plan.limits).await?;
+    report.add_measurement("partition method", network.kind());
+    let mut cluster = form_cluster(specs, &network, plan.limits).await?;
 
     let history = History::begin();
     let world = Arc::new(SharedState {
-        log: Arc::new(Log::begin(history.started_at())),
+        log: Arc::new(SharedRunRecord::begin(history.started_at())),
         addresses: cluster.addresses(),
         settle: AtomicBool::new(false),
         settled: AtomicUsize::new(0),
     });
-    let mut readers = readers(&world);
-    report.figure(
+    let mut readers = node_clients(&world);
+    report.add_measurement(
         "a new cluster serves instance lists after",
-        millis(wait_until_all_respond(&world, &mut readers, plan.limits.start).await?),
+        format_millis(wait_until_all_respond(&world, &mut readers, plan.limits.start).await?),
     );
     // Responses before this point are not part of the run.
     world.log.clear_requests();
-    let told = SubscriberLists::default();
-    let observers = Tasks(observers::start(&world, &told));
+    let reported = SubscriberLists::default();
+    let observers = Tasks(observers::start(&world, &reported));
     let clients = Tasks(clients::start(CLIENTS, plan.seed, &world));
     let mut nemesis = Nemesis::new(plan.seed, &plan.faults, plan.nodes);
     let mut disks = Disks::default();
@@ -135,7 +138,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         }
     }
     cluster.repair(plan.limits.start).await?;
-    converge(&world, &told, plan, &mut report).await;
+    check_convergence(&world, &reported, plan, &mut report).await;
     drop((clients, observers));
     let record = world.log.take(history.faults());
     evaluate_run(&record, &nemesis, &history, plan, &mut report);
@@ -155,31 +158,36 @@ impl Drop for Tasks {
 }
 
 /// Lists of all services from one node.
-type Lists = BTreeMap<u32, Vec<ListedInstance>>;
+type InstanceListsByService = BTreeMap<u32, Vec<ListedInstance>>;
 
 /// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
 /// must have the same lists.
-async fn converge(world: &Arc<SharedState>, told: &SubscriberLists, plan: &Plan, report: &mut Report) {
+async fn check_convergence(
+    world: &Arc<SharedState>,
+    reported: &SubscriberLists,
+    plan: &Plan,
+    report: &mut Report,
+) {
     world.settle.store(true, Ordering::Relaxed);
-    let mut readers = readers(world);
+    let mut readers = node_clients(world);
     match wait_until_all_respond(world, &mut readers, plan.limits.start).await {
-        Ok(taken) => report.figure("healed, all nodes respond after", millis(taken)),
+        Ok(taken) => report.add_measurement("healed, all nodes respond after", format_millis(taken)),
         Err(error) => {
             report.add_violation(format!("after healing: {error:#}"));
             return;
         }
     }
-    let patience = CONVERGENCE_TIMEOUT * plan.patience;
-    match wait_for_equal_lists(world, &mut readers, patience).await {
-        Ok(taken) => report.figure("all nodes converged after", millis(taken)),
+    let timeout = CONVERGENCE_TIMEOUT * plan.patience;
+    match wait_for_equal_lists(world, &mut readers, timeout).await {
+        Ok(taken) => report.add_measurement("all nodes converged after", format_millis(taken)),
         Err(differ) => report.add_violation(format!(
             "nodes have not converged {} s after healing: {differ}",
-            patience.as_secs()
+            timeout.as_secs()
         )),
     }
     let deadline = Instant::now() + SETTLE_TIMEOUT * plan.patience;
     while world.settled.load(Ordering::Relaxed) < CLIENTS && Instant::now() < deadline {
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     let settled = world.settled.load(Ordering::Relaxed);
     report.require(settled == CLIENTS, || {
@@ -187,27 +195,27 @@ async fn converge(world: &Arc<SharedState>, told: &SubscriberLists, plan: &Plan,
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
     // timers.
-    let expiry = Duration::from_micros(30 * SECOND + GRACE + EXPIRY_SLACK + QUIET_PERIOD);
-    let begun = Instant::now();
-    let mut wrong = first_mismatch(world, told, &mut readers).await;
-    while wrong.is_some() && begun.elapsed() < expiry * plan.patience {
+    let expiry = Duration::from_micros(30 * SECOND + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK + QUIET_PERIOD);
+    let started = Instant::now();
+    let mut wrong = first_mismatch(world, reported, &mut readers).await;
+    while wrong.is_some() && started.elapsed() < expiry * plan.patience {
         sleep(Duration::from_millis(100)).await;
-        wrong = first_mismatch(world, told, &mut readers).await;
+        wrong = first_mismatch(world, reported, &mut readers).await;
     }
     match wrong {
         None => {
-            report.figure(
+            report.add_measurement(
                 "lists and subscribers match the model after",
-                millis(begun.elapsed()),
+                format_millis(started.elapsed()),
             );
             sleep(plan.rest).await;
-            if let Some(wrong) = first_mismatch(world, told, &mut readers).await {
+            if let Some(wrong) = first_mismatch(world, reported, &mut readers).await {
                 report.add_violation(format!("in the final check: {wrong}"));
             }
         }
         Some(wrong) => report.add_violation(format!("at the end: {wrong}")),
     }
-    report.figure(
+    report.add_measurement(
         "instances alive at the end",
         expected_instances(world).values().map(Vec::len).sum::<usize>(),
     );
@@ -215,7 +223,7 @@ async fn converge(world: &Arc<SharedState>, told: &SubscriberLists, plan: &Plan,
 }
 
 /// One client for each node.
-fn readers(world: &SharedState) -> Vec<Client> {
+fn node_clients(world: &SharedState) -> Vec<Client> {
     world
         .addresses
         .iter()
@@ -227,28 +235,31 @@ fn readers(world: &SharedState) -> Vec<Client> {
 async fn wait_until_all_respond(
     world: &SharedState,
     readers: &mut [Client],
-    patience: Duration,
+    timeout: Duration,
 ) -> anyhow::Result<Duration> {
-    let begun = Instant::now();
+    let started = Instant::now();
     while let Err(why) = all_lists(world, readers).await {
         anyhow::ensure!(
-            begun.elapsed() < patience,
+            started.elapsed() < timeout,
             "not all nodes serve instance lists: {why}"
         );
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
-    Ok(begun.elapsed())
+    Ok(started.elapsed())
 }
 
-fn millis(duration: Duration) -> String {
+fn format_millis(duration: Duration) -> String {
     format!("{} ms", duration.as_millis())
 }
 
 /// Lists of every node.
-async fn all_lists(world: &SharedState, readers: &mut [Client]) -> Result<Vec<Lists>, String> {
+async fn all_lists(
+    world: &SharedState,
+    readers: &mut [Client],
+) -> Result<Vec<InstanceListsByService>, String> {
     let mut all = Vec::new();
     for (node, reader) in readers.iter_mut().enumerate() {
-        let mut lists = Lists::new();
+        let mut lists = InstanceListsByService::new();
         for number in 0..SERVICES {
             let listed = observers::list_once(world, reader, node, number).await;
             lists.insert(number, listed.map_err(|why| format!("node {}: {why}", node + 1))?);
@@ -261,20 +272,20 @@ async fn all_lists(world: &SharedState, readers: &mut [Client]) -> Result<Vec<Li
 async fn wait_for_equal_lists(
     world: &SharedState,
     readers: &mut [Client],
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Duration, String> {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         let found = all_lists(world, readers).await;
         let differ = match found {
-            Ok(all) if all.iter().all(|lists| *lists == all[0]) => return Ok(begun.elapsed()),
+            Ok(all) if all.iter().all(|lists| *lists == all[0]) => return Ok(started.elapsed()),
             Ok(all) => format!("{all:?}"),
             Err(why) => why,
         };
-        if begun.elapsed() > patience {
+        if started.elapsed() > timeout {
             return Err(differ);
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -300,7 +311,7 @@ fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
 /// The first difference between the expected instances and the lists of nodes or subscribers.
 async fn first_mismatch(
     world: &SharedState,
-    told: &SubscriberLists,
+    reported: &SubscriberLists,
     readers: &mut [Client],
 ) -> Option<String> {
     let all = match all_lists(world, readers).await {
@@ -332,10 +343,13 @@ async fn first_mismatch(
                     node + 1
                 ));
             }
-            let told = told.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(told) = told.get(&(node, *number)).filter(|told| !same(told, wanted)) {
+            let reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Some(reported) = reported
+                .get(&(node, *number))
+                .filter(|reported| !same(reported, wanted))
+            {
                 return Some(format!(
-                    "the last push to the subscriber on node {} was {told:?} for service {number}, expected \
+                    "the last push to the subscriber on node {} was {reported:?} for service {number}, expected \
                      {wanted:?}",
                     node + 1
                 ));
@@ -376,7 +390,7 @@ fn check_final_stamps(world: &SharedState, report: &mut Report) {
 }
 
 /// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
-fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
+fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
     let Findings {
         violations,
         judged_present,
@@ -386,8 +400,8 @@ fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Pl
     violations
         .into_iter()
         .for_each(|violation| report.add_violation(violation));
-    report.figure("faults", format!("{:?}", nemesis.done()));
-    for group in nemesis.missing(history) {
+    report.add_measurement("faults", format!("{:?}", nemesis.fault_counts()));
+    for group in nemesis.missing_fault_groups(history) {
         report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
     }
     let ended = |how: EndReason| {
@@ -399,7 +413,7 @@ fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Pl
         registered.count(),
         record.lives.values().map(|life| life.kept.len()).sum::<usize>(),
     );
-    report.figure(
+    report.add_measurement(
         "registrations",
         format!(
             "{registered}; {} deregistered, {} died, {} moved, {} broke, {} forgotten",
@@ -415,21 +429,21 @@ fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Pl
         .iter()
         .filter(|seen| seen.via != ListSource::List)
         .count();
-    report.figure("HTTP heartbeats", beats);
-    report.figure("lists seen", record.seen.len() - pushes);
-    report.figure("pushes seen", pushes);
-    report.figure(
+    report.add_measurement("HTTP heartbeats", beats);
+    report.add_measurement("lists seen", record.seen.len() - pushes);
+    report.add_measurement("pushes seen", pushes);
+    report.add_measurement(
         "lists checked for lost instances, for ghost instances",
         format!("{judged_present}, {judged_absent}"),
     );
-    report.figure("requests served by isolated nodes", format!("{alone:?}"));
+    report.add_measurement("requests served by isolated nodes", format!("{alone:?}"));
     for what in [
         RequestKind::Register,
         RequestKind::Beat,
         RequestKind::Deregister,
         RequestKind::List,
     ] {
-        report.figure(
+        report.add_measurement(
             &format!("{what:?}, served by running nodes"),
             latencies(record, what),
         );
@@ -442,7 +456,7 @@ fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Pl
         "too few lists were checked for lost and ghost instances".to_owned()
     });
     let answered_alone: usize = alone.values().sum();
-    let cuts = plan.faults.contains(&Group::Partition) && seconds >= 60;
+    let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;
     report.require(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
         format!("isolated nodes served only {answered_alone} requests")
     });
@@ -450,15 +464,15 @@ fn evaluate_run(record: &Record, nemesis: &Nemesis, history: &History, plan: &Pl
 }
 
 /// Latencies of successful requests to running nodes.
-fn latencies(record: &Record, what: RequestKind) -> Durations {
-    let troubles = FaultPeriods::new(&record.faults, &record.seen);
+fn latencies(record: &RunRecord, what: RequestKind) -> Durations {
+    let problems = FaultPeriods::new(&record.faults, &record.seen);
     let mut durations = Durations::default();
     let of_it = record
         .asked
         .iter()
         .filter(|asked| asked.what == what && asked.wrong.is_none());
     for asked in of_it {
-        if !troubles.was_unavailable(asked.node, asked.asked, asked.answered) {
+        if !problems.was_unavailable(asked.node, asked.asked, asked.answered) {
             let took: Micros = asked.answered - asked.asked;
             durations.add(Duration::from_micros(took));
         }

@@ -18,11 +18,11 @@ use crate::api::{Client, Outcome, RaftStatus};
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polling interval when waiting for a condition.
-pub const POLL: Duration = Duration::from_millis(20);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Parameters of a node. They are the same on every start, as in a real deployment.
 #[derive(Debug, Clone)]
-pub struct Spec {
+pub struct NodeSpec {
     /// Server binary.
     pub server: PathBuf,
     /// Wrapper command for the binary (`nsenter …`, `strace …`); may be empty.
@@ -47,7 +47,7 @@ pub struct Spec {
     pub extra: Vec<(String, String)>,
 }
 
-impl Spec {
+impl NodeSpec {
     /// Creates `directory` and a spec for a single node on loopback.
     pub fn standalone(server: PathBuf, id: u64, http: u16, directory: PathBuf) -> io::Result<Self> {
         std::fs::create_dir_all(&directory)?;
@@ -118,7 +118,7 @@ impl Spec {
 #[derive(Debug)]
 pub struct Node {
     /// Parameters of the node.
-    pub spec: Spec,
+    pub spec: NodeSpec,
     child: Option<Child>,
     paused: bool,
     starts: u32,
@@ -127,7 +127,7 @@ pub struct Node {
 impl Node {
     /// Creates a node without starting it.
     #[must_use]
-    pub fn new(spec: Spec) -> Self {
+    pub fn new(spec: NodeSpec) -> Self {
         Self {
             spec,
             child: None,
@@ -196,10 +196,10 @@ impl Node {
         Ok(())
     }
 
-    /// Waits for the process to exit after SIGTERM, and kills it after `patience`. Returns the exit status if it exited
+    /// Waits for the process to exit after SIGTERM, and kills it after `timeout`. Returns the exit status if it exited
     /// on its own.
-    pub async fn wait_for_exit(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
-        let deadline = Instant::now() + patience;
+    pub async fn wait_for_exit(&mut self, timeout: Duration) -> anyhow::Result<Option<ExitStatus>> {
+        let deadline = Instant::now() + timeout;
         loop {
             if let Some(status) = self.exit_status()? {
                 self.child = None;
@@ -209,14 +209,14 @@ impl Node {
                 self.kill()?;
                 return Ok(None);
             }
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Sends SIGTERM, then continues like [`Self::wait_for_exit`].
-    pub async fn terminate(&mut self, patience: Duration) -> anyhow::Result<Option<ExitStatus>> {
+    pub async fn terminate(&mut self, timeout: Duration) -> anyhow::Result<Option<ExitStatus>> {
         self.send_sigterm()?;
-        self.wait_for_exit(patience).await
+        self.wait_for_exit(timeout).await
     }
 
     /// Pauses the process with SIGSTOP.
@@ -254,8 +254,8 @@ impl Node {
 
     /// Creates a client of this node.
     #[must_use]
-    pub fn client(&self, patience: Duration) -> Client {
-        Client::new(self.spec.address(), patience)
+    pub fn client(&self, timeout: Duration) -> Client {
+        Client::new(self.spec.address(), timeout)
     }
 
     /// Output of the process since its last start.
@@ -277,12 +277,12 @@ impl Node {
     }
 
     /// Waits until the node acknowledges a publish. Returns an error with the node's output if it exits, or after
-    /// `patience`.
-    pub async fn wait_until_writable(&mut self, patience: Duration) -> anyhow::Result<Duration> {
-        let begun = Instant::now();
+    /// `timeout`.
+    pub async fn wait_until_writable(&mut self, timeout: Duration) -> anyhow::Result<Duration> {
+        let started = Instant::now();
         let mut client = self.client(Duration::from_secs(3));
         let mut last = String::new();
-        while begun.elapsed() < patience {
+        while started.elapsed() < timeout {
             if let Some(status) = self.exit_status()? {
                 anyhow::bail!(
                     "node {} exited ({}); output:\n{}",
@@ -295,16 +295,16 @@ impl Node {
                 .publish("probe", &format!("node {} start {}", self.spec.id, self.starts))
                 .await
             {
-                Outcome::Done(()) => return Ok(begun.elapsed()),
+                Outcome::Done(()) => return Ok(started.elapsed()),
                 Outcome::Refused(why) | Outcome::Unknown(why) => last = why,
             }
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
-        let said = tail(&self.output());
+        let output = tail(&self.output());
         anyhow::bail!(
-            "node {} accepted no write within {} s ({last}); output:\n{said}",
+            "node {} accepted no write within {} s ({last}); output:\n{output}",
             self.spec.id,
-            patience.as_secs()
+            timeout.as_secs()
         )
     }
 }
@@ -336,10 +336,10 @@ mod tests {
 
     #[test]
     fn extra_variables_override_defaults() {
-        let scratch = loadtest::process::Scratch::new(None, "jepsen-node").expect("scratch");
+        let scratch = loadtest::process::ScratchDir::new(None, "jepsen-node").expect("scratch");
         let mut spec =
-            Spec::standalone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
-        let value = |spec: &Spec, name: &str| {
+            NodeSpec::standalone("/bin/true".into(), 1, 20000, scratch.path().join("n1")).expect("spec");
+        let value = |spec: &NodeSpec, name: &str| {
             spec.environment()
                 .into_iter()
                 .filter(|(found, _)| found == name)

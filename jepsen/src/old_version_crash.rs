@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::ContentGenerator;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -18,7 +18,7 @@ use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::image::{self, is_journal_tail, is_table};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::node::{Node, POLL, tail};
+use crate::node::{Node, POLL_INTERVAL, tail};
 use crate::verdict::{Report, log_progress};
 
 /// Number of clients that write large configs as fast as they can.
@@ -54,7 +54,7 @@ struct WriteCount {
 }
 
 /// Fills and kills the older node. The new version must serve all data, both immediately and after it is killed itself.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("old-crash");
     let mut spec = Cluster::specs(&plan.from, 1, scratch.path())?.remove(0);
     // A client stops after a write without a response, so a busy machine must not cause one.
@@ -63,7 +63,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let mut node = Node::new(spec);
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
-    let (address, folder) = (node.spec.address(), node.spec.data.clone());
+    let (address, dir) = (node.spec.address(), node.spec.data.clone());
     let (ledger, contents) = (
         Arc::new(Ledger::default()),
         Arc::new(ContentGenerator::new(1, CONTENT_BYTES)),
@@ -73,11 +73,11 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         .map(|writer| write(address, writer, Arc::clone(&contents)))
         .collect();
     let deadline = Instant::now() + LOAD_TIMEOUT;
-    while image::count(&folder, "state", is_table)? < plan.tables
+    while image::count_files(&dir, "state", is_table)? < plan.tables
         && node.is_running()
         && Instant::now() < deadline
     {
-        sleep(POLL * 5).await;
+        sleep(POLL_INTERVAL * 5).await;
     }
     // On a full volume the server drops its history, which would look like data loss.
     anyhow::ensure!(
@@ -88,9 +88,9 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     node.kill()?;
     small.stop().await;
     let written = large.join_all().await.concat();
-    let tables = image::count(&folder, "state", is_table)?;
-    report.figure("state tables at the time of the kill", tables);
-    report.figure(
+    let tables = image::count_files(&dir, "state", is_table)?;
+    report.add_measurement("state tables at the time of the kill", tables);
+    report.add_measurement(
         "large writes",
         written.iter().map(|written| written.times.start()).sum::<u32>(),
     );
@@ -101,18 +101,18 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         "no small write was acknowledged".to_owned()
     });
     node.spec.server = server.to_owned();
-    open_twice(node, &ledger, &written, &contents, report).await
+    start_and_verify_twice(node, &ledger, &written, &contents, report).await
 }
 
 /// Starts the node, checks all writes, and kills it again.
-async fn open_twice(
+async fn start_and_verify_twice(
     mut node: Node,
     ledger: &Arc<Ledger>,
     written: &[WriteCount],
     contents: &ContentGenerator,
     mut report: Report,
 ) -> anyhow::Result<Report> {
-    let (address, folder) = (node.spec.address(), node.spec.data.clone());
+    let (address, dir) = (node.spec.address(), node.spec.data.clone());
     for start in ["first", "second"] {
         node.start()?;
         match node.wait_until_writable(START_TIMEOUT * 2).await {
@@ -131,13 +131,13 @@ async fn open_twice(
                 report.add_violation(format!("after the {start} start, {key} {wrong}"));
             }
         }
-        report.figure(
+        report.add_measurement(
             &format!("tables after the {start} start"),
-            image::count(&folder, "state", is_table)?,
+            image::count_files(&dir, "state", is_table)?,
         );
         node.kill()?;
     }
-    for name in image::quarantined_names(&folder)?
+    for name in image::quarantined_names(&dir)?
         .iter()
         .filter(|name| !is_journal_tail(name))
     {
@@ -166,7 +166,7 @@ async fn write(address: SocketAddr, writer: u32, contents: Arc<ContentGenerator>
             .await
         {
             Outcome::Done(()) => *times = version..=version,
-            Outcome::Refused(_) if client.connect().await.is_ok() => sleep(POLL).await,
+            Outcome::Refused(_) if client.connect().await.is_ok() => sleep(POLL_INTERVAL).await,
             Outcome::Refused(_) => break,
             Outcome::Unknown(_) => {
                 *times = version - 1..=version;

@@ -8,12 +8,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::ledger::{Ledger, WriteOutcome, Writers, first_acknowledged};
+use crate::ledger::{Ledger, WriteOutcome, Writers, time_to_first_acknowledged_write};
 use crate::verdict::{Report, log_progress};
 
 /// Number of writes queued on the paused leader. Each uses its own connection, opened before the pause.
@@ -37,7 +37,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Results of all rounds.
 #[derive(Debug, Default)]
-struct Tally {
+struct RoundTotals {
     acknowledged_late: usize,
     refused_late: usize,
     fresh_reads: usize,
@@ -45,13 +45,18 @@ struct Tally {
 }
 
 /// Pauses the leader `rounds` times for `pause`.
-pub async fn run(server: &Path, scratch: &Scratch, rounds: usize, pause: Duration) -> anyhow::Result<Report> {
+pub async fn run(
+    server: &Path,
+    scratch: &ScratchDir,
+    rounds: usize,
+    pause: Duration,
+) -> anyhow::Result<Report> {
     let mut report = Report::new("pause-leader");
-    let mut cluster = Cluster::on_loopback(server, 3, scratch.path()).await?;
+    let mut cluster = Cluster::start_on_loopback(server, 3, scratch.path()).await?;
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let writers = Writers::start(&ledger, &addresses, WRITERS, 50.0);
-    let mut tally = Tally::default();
+    let mut tally = RoundTotals::default();
     for round in 1..=rounds {
         if let Err(error) = run_round(&mut cluster, &ledger, round, pause, &mut tally, &mut report).await {
             report.add_violation(format!("round {round}: {error:#}"));
@@ -62,16 +67,16 @@ pub async fn run(server: &Path, scratch: &Scratch, rounds: usize, pause: Duratio
     writers.stop().await;
     ledger.wait_for_pending_writes().await;
     check_before_and_after_restart(&mut cluster, &ledger, &mut report).await?;
-    report.figure(
+    report.add_measurement(
         "new leader while the old one was paused",
         format!("{} of {rounds}", tally.new_leaders),
     );
-    report.figure(
+    report.add_measurement(
         "queued writes acknowledged after resuming",
         tally.acknowledged_late,
     );
-    report.figure("queued writes not acknowledged", tally.refused_late);
-    report.figure("queued linearizable reads served", tally.fresh_reads);
+    report.add_measurement("queued writes not acknowledged", tally.refused_late);
+    report.add_measurement("queued linearizable reads served", tally.fresh_reads);
     report.require(tally.new_leaders == rounds, || {
         "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
@@ -106,7 +111,7 @@ async fn run_round(
     ledger: &Arc<Ledger>,
     round: usize,
     pause: Duration,
-    tally: &mut Tally,
+    tally: &mut RoundTotals,
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let leader = cluster.wait_for_leader(HEAL_TIMEOUT).await?;
@@ -134,7 +139,7 @@ async fn run_round(
             tokio::spawn(async move { ledger.write(&mut client, leader).await })
         })
         .collect();
-    if first_acknowledged(ledger, &survivors, paused, pause.max(PAUSE_MAX))
+    if time_to_first_acknowledged_write(ledger, &survivors, paused, pause.max(PAUSE_MAX))
         .await
         .is_some()
     {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
@@ -25,13 +25,13 @@ const RATE: f64 = 50.0;
 /// servers that acknowledge writes although the sync failed. The run is inconclusive if disks cannot be mounted.
 pub async fn run(
     server: &Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     nodes: usize,
     rounds: usize,
     seed: u64,
 ) -> anyhow::Result<Report> {
     let mut report = Report::new("power-cut");
-    report.figure("seed", seed);
+    report.add_measurement("seed", seed);
     let mut disks = Vec::new();
     for place in 1..=nodes {
         match Disk::new(scratch.path(), &format!("disk{place}")) {
@@ -56,8 +56,8 @@ pub async fn run(
     for round in 1..=rounds {
         let before = ledger.count(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
-        sleep(Duration::from_millis(dice.between(1000, 3000))).await;
-        cut(&mut cluster, &mut disks, round % 2 == 1).await?;
+        sleep(Duration::from_millis(dice.next_in_range(1000, 3000))).await;
+        cut_power(&mut cluster, &mut disks, round % 2 == 1).await?;
         writers.stop().await;
         cuts += 1;
         if let Err(error) = cluster.repair(START_TIMEOUT).await {
@@ -78,20 +78,20 @@ pub async fn run(
         report.add_violation(format!("after the last power cut: {error:#}"));
     }
     ledger.check(&cluster.addresses(), &mut report).await;
-    report.figure("power cuts of all nodes", cuts);
+    report.add_measurement("power cuts of all nodes", cuts);
     report.require(cuts == rounds, || "not all power cuts were completed".to_owned());
     drop(cluster);
     Ok(report)
 }
 
-async fn cut(cluster: &mut Cluster, disks: &mut [Disk], processes_first: bool) -> anyhow::Result<()> {
+async fn cut_power(cluster: &mut Cluster, disks: &mut [Disk], processes_first: bool) -> anyhow::Result<()> {
     if processes_first {
         for node in &mut cluster.nodes {
             node.kill()?;
         }
     }
     for (node, disk) in cluster.nodes.iter_mut().zip(disks.iter()) {
-        node.while_paused(|| disk.cut()).await?;
+        node.while_paused(|| disk.cut_power()).await?;
     }
     if !processes_first {
         // This is long enough for a server that ignores failed syncs to acknowledge a write.

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use loadtest::content::ContentGenerator;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use loadtest::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::api::{GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::image::{entries, ignore_not_found};
-use crate::node::{Node, POLL, tail};
+use crate::node::{Node, POLL_INTERVAL, tail};
 use crate::verdict::{Report, log_progress};
 use budget::{Budget, Gauge, MIB};
 
@@ -83,18 +83,18 @@ struct YearSimulation {
 }
 
 /// Simulates the days, and checks the size of the data directory and the memory usage at startup.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("quiet-year");
     let mut year = YearSimulation::begin(server, scratch, plan).await?;
     for day in 1..=plan.days {
         if let Err(error) = year.simulate_day(day, plan).await {
-            let said = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
-            report.add_violation(format!("day {day}: {error:#}; node output:\n{}", tail(&said)));
+            let output = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
+            report.add_violation(format!("day {day}: {error:#}; node output:\n{}", tail(&output)));
             break;
         }
     }
     if report.violations().is_empty() {
-        let ahead = year.days_ahead().await?;
+        let ahead = year.clock_lead_days().await?;
         report.require(ahead == u64::from(plan.days), || {
             format!(
                 "the clock of the server is {ahead} days ahead instead of {}",
@@ -103,9 +103,9 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         });
         year.check_configs(&mut report).await;
     }
-    report.figure("days", year.day);
+    report.add_measurement("days", year.day);
     for (name, gauge) in [("data directory", &year.folder), ("startup memory", &year.memory)] {
-        report.figure(&format!("{name}, closest to its limit"), gauge.worst());
+        report.add_measurement(&format!("{name}, closest to its limit"), gauge.describe_worst());
         for excess in gauge.violations() {
             report.add_violation(format!("the {name} is too large {excess}"));
         }
@@ -114,7 +114,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
 }
 
 impl YearSimulation {
-    async fn begin(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Self> {
+    async fn begin(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Self> {
         anyhow::ensure!(
             plan.library.exists(),
             "{} is missing: install the Debian package faketime, or specify the library with --library",
@@ -165,7 +165,7 @@ impl YearSimulation {
                 "after SIGTERM: {status:?}"
             );
         }
-        self.move_clock(day)?;
+        self.set_simulated_day(day)?;
         if restarts {
             self.node.start()?;
             self.node.wait_until_writable(START_TIMEOUT).await?;
@@ -174,23 +174,24 @@ impl YearSimulation {
             .await?;
         let daily = (day * WRITES_PER_DAY..(day + 1) * WRITES_PER_DAY)
             .map(|write| (Kind::Daily, write % DAILY_CONFIGS));
-        self.change(daily, Some(day)).await?;
+        self.change_configs(daily, Some(day)).await?;
         // The large config is changed on the day before a restart. A month remains for its history to expire.
         let stretch = (plan.days.saturating_sub(40) / 13).max(1);
         if day == 2 * stretch {
             self.import().await?;
         } else if day == 4 * stretch {
-            self.change((0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)), None)
+            self.change_configs((0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)), None)
                 .await?;
         } else if day == 7 * stretch - 1 {
             for version in 0..=LARGE_CHANGES {
-                self.change([(Kind::Large, 0)].into_iter(), Some(version)).await?;
+                self.change_configs([(Kind::Large, 0)].into_iter(), Some(version))
+                    .await?;
             }
         }
         Ok(())
     }
 
-    fn move_clock(&mut self, day: u32) -> io::Result<()> {
+    fn set_simulated_day(&mut self, day: u32) -> io::Result<()> {
         self.day = day;
         // The server must never read a half-written file.
         let draft = self.clock.with_extension("new");
@@ -198,27 +199,27 @@ impl YearSimulation {
         fs::rename(draft, &self.clock)
     }
 
-    /// Waits up to `patience` until the data directory is within budget. Waits less after a day on which waiting did
+    /// Waits up to `timeout` until the data directory is within budget. Waits less after a day on which waiting did
     /// not help.
-    async fn measure(&mut self, has_started: bool, patience: Duration) -> anyhow::Result<()> {
-        let (begun, day) = (Instant::now(), self.day);
-        let patience = if self.folder.is_exceeded() {
+    async fn measure(&mut self, has_started: bool, timeout: Duration) -> anyhow::Result<()> {
+        let (started, day) = (Instant::now(), self.day);
+        let timeout = if self.folder.is_exceeded() {
             DAY_DURATION
         } else {
-            patience
+            timeout
         };
         let (pid, limit) = (
             self.node.pid().context("the node is not running")?,
             self.budget.data_dir_max(day),
         );
-        sleep_until(begun + DAY_DURATION).await;
+        sleep_until(started + DAY_DURATION).await;
         let bytes = loop {
             anyhow::ensure!(self.node.is_running(), "the node has exited");
             let bytes = disk_usage(&self.node.spec.data, pid)?;
-            if bytes <= limit || begun.elapsed() > patience {
+            if bytes <= limit || started.elapsed() > timeout {
                 break bytes;
             }
-            sleep(POLL * 10).await;
+            sleep(POLL_INTERVAL * 10).await;
         };
         self.folder.add(day, bytes, limit);
         let mut line = format!("day {day}: data directory {} of {} MiB", bytes / MIB, limit / MIB);
@@ -232,7 +233,7 @@ impl YearSimulation {
     }
 
     /// Publishes this version of the configs, or removes them.
-    async fn change(
+    async fn change_configs(
         &mut self,
         configs: impl Iterator<Item = Config>,
         version: Option<u32>,
@@ -304,7 +305,7 @@ impl YearSimulation {
     }
 
     /// Returns how many full days the timestamp of the newest audit row is ahead of real time.
-    async fn days_ahead(&self) -> anyhow::Result<u64> {
+    async fn clock_lead_days(&self) -> anyhow::Result<u64> {
         let mut client = self.node.client(START_TIMEOUT);
         let answer = client
             .call("GET", "/nacos/v3/console/rnacos/audit?pageSize=1")
@@ -328,7 +329,9 @@ impl YearSimulation {
             if client.get(&key, false).await != Outcome::Done(self.content(*config, *version)) {
                 report.add_violation(format!("{key} does not have the content that was last written"));
             }
-            let recent = self.budget.changes_since(&key, self.day.saturating_sub(29));
+            let recent = self
+                .budget
+                .change_count_since_day(&key, self.day.saturating_sub(29));
             if recent > 0 {
                 match client.write_count(&key).await {
                     Outcome::Done(count) if count >= recent => {}
@@ -346,14 +349,11 @@ fn key((kind, number): Config) -> String {
 }
 
 /// Returns the disk usage of a directory in bytes, including deleted files that process `pid` still has open.
-fn disk_usage(folder: &Path, pid: u32) -> io::Result<u64> {
-    let mut files: Vec<fs::Metadata> = entries(folder)?
-        .into_iter()
-        .map(|(_, metadata)| metadata)
-        .collect();
+fn disk_usage(dir: &Path, pid: u32) -> io::Result<u64> {
+    let mut files: Vec<fs::Metadata> = entries(dir)?.into_iter().map(|(_, metadata)| metadata).collect();
     for descriptor in fs::read_dir(format!("/proc/{pid}/fd"))? {
         let link = descriptor?.path();
-        if ignore_not_found(fs::read_link(&link))?.is_some_and(|path| path.starts_with(folder)) {
+        if ignore_not_found(fs::read_link(&link))?.is_some_and(|path| path.starts_with(dir)) {
             files.extend(ignore_not_found(fs::metadata(&link))?);
         }
     }
@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn disk_usage_excludes_holes_and_includes_open_deleted_files() {
-        let scratch = Scratch::new(None, "jepsen-year").expect("scratch");
+        let scratch = ScratchDir::new(None, "jepsen-year").expect("scratch");
         let mib = || disk_usage(scratch.path(), std::process::id()).expect("measured") / MIB;
         let sparse = fs::File::create(scratch.path().join("journal")).expect("created");
         sparse.set_len(64 * MIB).expect("extended");

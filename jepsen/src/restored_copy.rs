@@ -7,13 +7,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::Outcome;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::image::copy_directory;
-use crate::node::{Node, POLL};
+use crate::node::{Node, POLL_INTERVAL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};
 
@@ -27,13 +27,13 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 const STALE_MAJORITY_PERIOD: Duration = Duration::from_secs(3);
 
 /// Restores an older copy, and waits until all acknowledged writes exist or a loss is reported.
-pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("put-back");
-    let mut cluster = Cluster::on_loopback(server, 3, scratch.path()).await?;
+    let mut cluster = Cluster::start_on_loopback(server, 3, scratch.path()).await?;
     log_progress("copying the data directory of node 2, which then continues; stopping node 3");
     cluster.nodes[1].terminate(SHUTDOWN_TIMEOUT).await?;
-    let (folder, copy) = (cluster.nodes[1].spec.data.clone(), scratch.path().join("copy"));
-    copy_directory(&folder, &copy)?;
+    let (dir, copy) = (cluster.nodes[1].spec.data.clone(), scratch.path().join("copy"));
+    copy_directory(&dir, &copy)?;
     cluster.nodes[1].start()?;
     cluster.nodes[1].wait_until_writable(START_TIMEOUT).await?;
     cluster.nodes[2].terminate(SHUTDOWN_TIMEOUT).await?;
@@ -42,7 +42,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     for number in 0..WRITES_AFTER_COPY {
         written += usize::from(client.publish(&key(number), "kept").await.is_done());
     }
-    report.figure("acknowledged after the copy", written);
+    report.add_measurement("acknowledged after the copy", written);
     report.require(written == WRITES_AFTER_COPY, || {
         format!("only {written} of {WRITES_AFTER_COPY} writes were acknowledged")
     });
@@ -50,33 +50,39 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     for place in [0, 1] {
         cluster.nodes[place].terminate(SHUTDOWN_TIMEOUT).await?;
     }
-    fs::remove_dir_all(&folder)?;
-    copy_directory(&copy, &folder)?;
+    fs::remove_dir_all(&dir)?;
+    copy_directory(&copy, &dir)?;
     for place in [1, 2] {
         cluster.nodes[place].start()?;
     }
     sleep(STALE_MAJORITY_PERIOD).await;
     cluster.nodes[0].start()?;
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         let missing = count_missing_writes(&cluster).await;
-        if missing == Some(0) && cluster.wait_until_converged(POLL).await.is_ok() {
-            report.figure("all acknowledged writes are on every node after", seconds(began));
+        if missing == Some(0) && cluster.wait_until_converged(POLL_INTERVAL).await.is_ok() {
+            report.add_measurement(
+                "all acknowledged writes are on every node after",
+                format_elapsed_seconds(started),
+            );
             state_consistency::check_consistency(&cluster.addresses(), HEAL_TIMEOUT, &mut report).await;
             return Ok(report);
         }
         if let Some(alarm) = data_loss_alert(server, &cluster).await {
-            report.figure("the cluster reports the problem after", seconds(began));
-            report.figure("reported warning", alarm);
+            report.add_measurement(
+                "the cluster reports the problem after",
+                format_elapsed_seconds(started),
+            );
+            report.add_measurement("reported warning", alarm);
             return Ok(report);
         }
-        if began.elapsed() > HEAL_TIMEOUT {
+        if started.elapsed() > HEAL_TIMEOUT {
             report.add_violation(format!(
                 "{missing:?} acknowledged writes are missing on some node, and the cluster does not report it"
             ));
             return Ok(report);
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -84,7 +90,7 @@ fn key(number: usize) -> String {
     format!("later-{number}")
 }
 
-fn seconds(since: Instant) -> String {
+fn format_elapsed_seconds(since: Instant) -> String {
     format!("{:.1} s", since.elapsed().as_secs_f64())
 }
 
@@ -106,8 +112,8 @@ async fn count_missing_writes(cluster: &Cluster) -> Option<usize> {
 /// Returns the alert line from `cluster status` if any node reports diverged or lost data.
 async fn data_loss_alert(server: &Path, cluster: &Cluster) -> Option<String> {
     for node in &cluster.nodes {
-        let said = status(server, node).await.unwrap_or_default();
-        let line = said.lines().find(|line| {
+        let output = status(server, node).await.unwrap_or_default();
+        let line = output.lines().find(|line| {
             let words = ["differ", "lost", "outdated copy", "conflict"];
             line.starts_with('!') && words.iter().any(|word| line.contains(word))
         });

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
@@ -26,7 +26,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs all steps once.
-pub async fn run(server: &Path, scratch: &Scratch, writers: usize, rate: f64) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64) -> anyhow::Result<Report> {
     let mut report = Report::new("scale");
     let specs = Cluster::specs(server, NODES_MAX, scratch.path())?;
     let mut cluster = Cluster {
@@ -69,9 +69,9 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
     let mut removals = Durations::default();
     while cluster.nodes.len() > FINAL_NODES {
         let id = cluster.nodes.len();
-        let began = Instant::now();
+        let started = Instant::now();
         let output = run_cluster_command(server, &cluster.nodes[0], &["remove", &id.to_string()]).await?;
-        removals.add(began.elapsed());
+        removals.add(started.elapsed());
         ensure!(
             output.status.code() == Some(0),
             "remove {id}: {}",
@@ -89,7 +89,7 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
             },
         );
     }
-    report.figure("removal of a node", &removals);
+    report.add_measurement("removal of a node", &removals);
     log_progress(format!("{FINAL_NODES} nodes"));
     Ok(())
 }
@@ -99,15 +99,15 @@ async fn rolling_restart(cluster: &mut Cluster, report: &mut Report) -> anyhow::
     let mut stops = Durations::default();
     for place in 0..cluster.nodes.len() {
         let node = &mut cluster.nodes[place];
-        let began = Instant::now();
+        let started = Instant::now();
         let status = node.terminate(REMOVAL_TIMEOUT).await?;
-        stops.add(began.elapsed());
+        stops.add(started.elapsed());
         report.require(status.is_some_and(|status| status.success()), || {
             format!("node {} after SIGTERM: {status:?}", place + 1)
         });
         start(node).await?;
     }
-    report.figure("from SIGTERM to exit", &stops);
+    report.add_measurement("from SIGTERM to exit", &stops);
     report.require(stops.max() < SHUTDOWN_TIMEOUT, || {
         format!("a shutdown took more than {} ms", SHUTDOWN_TIMEOUT.as_millis())
     });
@@ -170,7 +170,7 @@ async fn wait_for_exit(node: &mut Node) -> anyhow::Result<ProcessExit> {
             node.kill()?;
             return Ok(ProcessExit { code: None, said });
         }
-        tokio::time::sleep(crate::node::POLL).await;
+        tokio::time::sleep(crate::node::POLL_INTERVAL).await;
     }
 }
 

@@ -11,12 +11,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use loadtest::content::SeededRng;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply, md5_hex};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::verdict::{Report, log_progress};
 
 /// Time from a request until its scheduled time.
@@ -28,8 +28,8 @@ const KILL_JITTER_MS: u64 = 50;
 /// A change that was delayed by more than this was published by the next leader, since an election takes longer.
 const FAILOVER_THRESHOLD_MS: i64 = 200;
 
-const BEFORE: &str = "before";
-const AFTER: &str = "after";
+const INITIAL_CONTENT: &str = "before";
+const SCHEDULED_CONTENT: &str = "after";
 
 /// Parameters of the scenario.
 #[derive(Debug, Clone)]
@@ -45,9 +45,9 @@ pub struct Plan {
 }
 
 /// Kills the leader `count` times at a scheduled time. Each change must be published exactly once.
-pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("given-time");
-    report.figure("seed", plan.seed);
+    report.add_measurement("seed", plan.seed);
     let mut specs = Cluster::specs(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
     for spec in &mut specs {
@@ -75,8 +75,8 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     let mut moments = Vec::new();
     for round in 1..=plan.count {
         match kill_at_scheduled_time(&mut cluster, &offsets, round, &mut dice).await {
-            Ok((at, told)) => {
-                log_progress(format!("kill {round} of {}: {told}", plan.count));
+            Ok((at, reported)) => {
+                log_progress(format!("kill {round} of {}: {reported}", plan.count));
                 moments.push(i64::try_from(at.as_millis())?);
             }
             Err(error) => {
@@ -86,14 +86,14 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
         }
     }
     let killed = moments.len();
-    report.figure("leaders killed at the scheduled time", killed);
+    report.add_measurement("leaders killed at the scheduled time", killed);
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("after the last kill: {error:#}"));
     }
     for address in cluster.addresses() {
         let mut client = Client::new(address, Duration::from_secs(5));
         for round in 1..=killed {
-            let (key, wanted) = (name(round), Outcome::Done(Some(AFTER.to_owned())));
+            let (key, wanted) = (name(round), Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())));
             let (text, times) = (client.get(&key, true).await, client.write_count(&key).await);
             if text != wanted || times != Outcome::Done(2) {
                 report.add_violation(format!("{address}: {key} is {text:?}, with {times:?} changes"));
@@ -114,10 +114,10 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
 async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Report) -> anyhow::Result<()> {
     let mut by_next = 0;
     for (at_ms, round) in moments.iter().zip(1..) {
-        let published_ms = published_ms(client, &name(round)).await?;
+        let published_ms = publish_time_ms(client, &name(round)).await?;
         by_next += usize::from(published_ms - at_ms > FAILOVER_THRESHOLD_MS);
     }
-    report.figure("published by the next leader", by_next);
+    report.add_measurement("published by the next leader", by_next);
     let least = moments.len() / 10;
     report.require((least..=moments.len() - least).contains(&by_next), || {
         "nearly all leaders were killed on the same side of the scheduled time".to_owned()
@@ -126,7 +126,7 @@ async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Re
 }
 
 /// When a change was published, according to the audit log.
-async fn published_ms(client: &mut Client, key: &str) -> anyhow::Result<i64> {
+async fn publish_time_ms(client: &mut Client, key: &str) -> anyhow::Result<i64> {
     let target = format!("/nacos/v3/console/rnacos/audit?action=proposal.publish&target={key}%20proposal");
     let Outcome::Done(Reply { status: 200, body }) = client.call("GET", &target).await else {
         anyhow::bail!("failed to read the audit log");
@@ -148,7 +148,7 @@ async fn kill_at_scheduled_time(
 ) -> anyhow::Result<(Duration, String)> {
     let (key, leader) = (name(round), cluster.wait_for_leader(HEAL_TIMEOUT).await?);
     let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
-    let published = client.publish(&key, BEFORE).await;
+    let published = client.publish(&key, INITIAL_CONTENT).await;
     anyhow::ensure!(
         published.is_done(),
         "failed to publish the initial content: {published:?}"
@@ -156,7 +156,7 @@ async fn kill_at_scheduled_time(
     let (now, moment) = (SystemTime::now(), Instant::now() + SCHEDULE_DELAY);
     let at = now.duration_since(UNIX_EPOCH)? + SCHEDULE_DELAY + offsets[leader];
     schedule_change(&mut client, &key, at).await?;
-    let around_ms = dice.between(0, 2 * KILL_JITTER_MS);
+    let around_ms = dice.next_in_range(0, 2 * KILL_JITTER_MS);
     tokio::time::sleep_until(
         moment + Duration::from_millis(around_ms) - Duration::from_millis(KILL_JITTER_MS),
     )
@@ -164,32 +164,32 @@ async fn kill_at_scheduled_time(
     cluster.nodes[leader].kill_now()?;
     let killed = Instant::now();
     let survivor = (leader + 1) % cluster.nodes.len();
-    let patience = HEAL_TIMEOUT + offsets.iter().copied().max().unwrap_or_default();
+    let timeout = HEAL_TIMEOUT + offsets.iter().copied().max().unwrap_or_default();
     let mut other = cluster.nodes[survivor].client(Duration::from_secs(5));
-    while other.get(&key, true).await != Outcome::Done(Some(AFTER.to_owned())) {
+    while other.get(&key, true).await != Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())) {
         anyhow::ensure!(
-            killed.elapsed() < patience,
+            killed.elapsed() < timeout,
             "not published within {} s",
-            patience.as_secs()
+            timeout.as_secs()
         );
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     let taken = killed.elapsed();
     cluster.nodes[leader].kill()?;
     cluster.nodes[leader].start()?;
     cluster.nodes[leader].wait_until_writable(START_TIMEOUT).await?;
     let around = i128::from(around_ms) - i128::from(KILL_JITTER_MS);
-    let told = format!(
+    let reported = format!(
         "node {}, {around} ms after the scheduled time; published {} ms later",
         leader + 1,
         taken.as_millis()
     );
-    Ok((at, told))
+    Ok((at, reported))
 }
 
 async fn schedule_change(client: &mut Client, key: &str, at: Duration) -> anyhow::Result<()> {
     let change = serde_json::json!({
-        "groupName": GROUP, "dataId": key, "content": AFTER, "md5": md5_hex(BEFORE),
+        "groupName": GROUP, "dataId": key, "content": SCHEDULED_CONTENT, "md5": md5_hex(INITIAL_CONTENT),
     });
     let body = serde_json::json!({"changes": [change], "atMs": u64::try_from(at.as_millis())?}).to_string();
     let request = format!(

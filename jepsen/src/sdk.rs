@@ -70,7 +70,7 @@ impl Sdk {
             .context("failed to open pipes to the SDK process")?;
         let inbox = Arc::default();
         let receiver = Arc::clone(&inbox);
-        std::thread::spawn(move || receive(output, &receiver));
+        std::thread::spawn(move || read_sdk_output(output, &receiver));
         Ok(Sdk {
             name,
             child,
@@ -152,7 +152,7 @@ fn command(name: &str, directory: &Path) -> anyhow::Result<Command> {
 }
 
 /// Reads until the program exits. Lines that are not JSON are output of the SDK itself.
-fn receive(output: ChildStdout, inbox: &Mutex<Inbox>) {
+fn read_sdk_output(output: ChildStdout, inbox: &Mutex<Inbox>) {
     let lines = BufReader::new(output).lines().map_while(Result::ok);
     for line in lines.filter_map(|line| serde_json::from_str::<Value>(&line).ok()) {
         let mut inbox = lock(inbox);

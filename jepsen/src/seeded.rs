@@ -7,10 +7,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 
-use crate::chaos::faults::Group;
-use crate::chaos::network::Kind;
+use crate::chaos::faults::FaultGroup;
+use crate::chaos::network::PartitionMethod;
 use crate::chaos::{self, ChaosTimeouts};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::naming;
@@ -27,7 +27,7 @@ pub struct Bug {
     /// Scenario that must find the bug.
     pub finder: DetectingScenario,
     /// Faults that reveal the bug. Runs are limited to these to save time; ordinary runs include them, too.
-    pub faults: &'static [Group],
+    pub faults: &'static [FaultGroup],
 }
 
 /// Scenario that finds a bug.
@@ -45,43 +45,43 @@ pub const BUGS: [Bug; 9] = [
         name: "stale-read",
         what: "a node serves linearizable reads from local state, without contacting the leader",
         finder: DetectingScenario::Chaos,
-        faults: &[Group::Kill, Group::Pause, Group::Partition],
+        faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
     Bug {
         name: "lost-ack",
         what: "a leader acknowledges entries that are appended but not committed",
         finder: DetectingScenario::Chaos,
-        faults: &[Group::Kill, Group::Pause, Group::Partition],
+        faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
     Bug {
         name: "double-apply",
         what: "a retried operation is applied twice",
         finder: DetectingScenario::Chaos,
-        faults: &[Group::Kill, Group::Pause, Group::Partition],
+        faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
     Bug {
         name: "unsynced-ack",
         what: "followers acknowledge, and a leader counts its own copy, before fsync",
         finder: DetectingScenario::Chaos,
-        faults: &[Group::Kill, Group::Power],
+        faults: &[FaultGroup::Kill, FaultGroup::Power],
     },
     Bug {
         name: "applied-apart",
         what: "a node stores a different publish time than the other nodes: only the state digests reveal it",
         finder: DetectingScenario::Chaos,
-        faults: &[Group::Kill],
+        faults: &[FaultGroup::Kill],
     },
     Bug {
         name: "no-grace",
         what: "the instances of a failed node are dropped immediately",
         finder: DetectingScenario::Naming,
-        faults: &[Group::Kill],
+        faults: &[FaultGroup::Kill],
     },
     Bug {
         name: "empty-at-once",
         what: "a starting node serves instance lists before it has loaded any instances",
         finder: DetectingScenario::Naming,
-        faults: &[Group::Kill],
+        faults: &[FaultGroup::Kill],
     },
     Bug {
         name: "not-deregistered",
@@ -112,13 +112,13 @@ pub struct Plan {
     /// Maximum number of runs to detect each bug.
     pub runs: u64,
     /// How partitions are simulated.
-    pub network: Kind,
+    pub network: PartitionMethod,
 }
 
 /// Looks for each bug in turn.
-pub async fn run(server: &Path, scratch: &Scratch, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("seeded");
-    report.figure("first seed", plan.first_seed);
+    report.add_measurement("first seed", plan.first_seed);
     require_seeded_build(server, scratch).await?;
     let wanted = |bug: &&Bug| plan.only.is_empty() || plan.only.iter().any(|only| only == bug.name);
     for bug in BUGS.iter().filter(wanted) {
@@ -130,7 +130,7 @@ pub async fn run(server: &Path, scratch: &Scratch, output: &Path, plan: &Plan) -
 async fn detect_bug(
     bug: &Bug,
     server: &Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     output: &Path,
     plan: &Plan,
     report: &mut Report,
@@ -151,10 +151,10 @@ async fn detect_bug(
         match found.verdict() {
             Verdict::Violated => {
                 let first = found.violations().first().cloned().unwrap_or_default();
-                report.figure(bug.name, format!("found in run {run}, seed {seed}: {first}"));
+                report.add_measurement(bug.name, format!("found in run {run}, seed {seed}: {first}"));
                 return Ok(());
             }
-            Verdict::Void if found.figure_of("disks").starts_with("none") => {
+            Verdict::Void if found.measurement("disks").starts_with("none") => {
                 report.mark_inconclusive(format!(
                     "{}: power cuts cannot be simulated on this host",
                     bug.name
@@ -212,7 +212,7 @@ async fn run_once(
 
 /// Checks that the server was built with seeded bugs. An ordinary server would pass every run, which would prove
 /// nothing.
-async fn require_seeded_build(server: &Path, scratch: &Scratch) -> anyhow::Result<()> {
+async fn require_seeded_build(server: &Path, scratch: &ScratchDir) -> anyhow::Result<()> {
     let specs = Cluster::specs(server, 1, &scratch.path().join("confession"))?;
     for spec in specs {
         let mut node = Node::new(spec);

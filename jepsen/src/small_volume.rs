@@ -9,13 +9,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use loadtest::ports;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
 use crate::cluster::{HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk::SmallVolume;
-use crate::node::{Node, Spec};
+use crate::node::{Node, NodeSpec};
 use crate::verdict::{Report, log_progress};
 
 /// Length of a config's content, excluding its number.
@@ -28,7 +28,12 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Fills and empties a volume of each size (in MiB) `rounds` times.
-pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize) -> anyhow::Result<Report> {
+pub async fn run(
+    server: &Path,
+    scratch: &ScratchDir,
+    sizes: &[u64],
+    rounds: usize,
+) -> anyhow::Result<Report> {
     let mut report = Report::new("small-volume");
     for size in sizes {
         let directory = scratch.path().join(format!("{size}-mib"));
@@ -40,8 +45,8 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
             }
         };
         let mut nodes = Vec::new();
-        for (id, http) in (1..).zip(ports::pairs(2)?) {
-            let spec = Spec::standalone(server.into(), id, http, directory.join(format!("node{id}")))?;
+        for (id, http) in (1..).zip(ports::free_port_pairs(2)?) {
+            let spec = NodeSpec::standalone(server.into(), id, http, directory.join(format!("node{id}")))?;
             nodes.push(Node::new(spec));
         }
         nodes[0].spec.data = volume.path().join("db");
@@ -55,7 +60,7 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
         match filled {
             Ok(configs) => {
                 let configs = configs.iter().map(ToString::to_string).collect::<Vec<_>>();
-                report.figure(
+                report.add_measurement(
                     &format!("{size} MiB: 100 kB configs stored, per round"),
                     configs.join(", "),
                 );
@@ -89,7 +94,7 @@ async fn fill_and_empty(
         }
         nodes[0].start()?;
         let mut client = nodes[0].client(REQUEST_TIMEOUT);
-        check(&mut client, round, count).await?;
+        check_written_configs(&mut client, round, count).await?;
         if round == rounds {
             // The log no longer begins with the first entry, so the new node needs a snapshot.
             nodes[1].start()?;
@@ -114,10 +119,10 @@ async fn fill_and_empty(
     // History is dropped only to free space for writes. If there is no space for a snapshot, the node must report this,
     // and continue once the volume has grown.
     if nodes[0].output().contains("failed to write snapshot; will retry") {
-        let said = nodes[0].output();
+        let output = nodes[0].output();
         anyhow::ensure!(
-            said.contains("free up space on the volume"),
-            "the log does not mention the cause: {said}"
+            output.contains("free up space on the volume"),
+            "the log does not mention the cause: {output}"
         );
         volume.grow(1 << 30)?;
     }
@@ -151,15 +156,15 @@ async fn fill(client: &mut Client, round: usize) -> anyhow::Result<usize> {
 }
 
 /// Checks a sample of the acknowledged writes, waiting for the node if it is still starting.
-async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Result<()> {
-    let begun = Instant::now();
+async fn check_written_configs(client: &mut Client, round: usize, count: usize) -> anyhow::Result<()> {
+    let started = Instant::now();
     for number in (0..count).step_by(count.div_ceil(20)).chain([count - 1]) {
         loop {
             let read = client.get(&name(number), true).await;
             if read == Outcome::Done(Some(content(round, number))) {
                 break;
             }
-            let is_starting = !read.is_done() && begun.elapsed() < START_TIMEOUT;
+            let is_starting = !read.is_done() && started.elapsed() < START_TIMEOUT;
             anyhow::ensure!(
                 is_starting,
                 "round {round}: config {number} does not match what was written: {}",
@@ -174,9 +179,9 @@ async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Resul
 /// Waits until the free space stops growing. Compactions keep releasing space for several seconds after the last
 /// delete.
 async fn wait_for_stable_free_space(volume: &SmallVolume) -> anyhow::Result<()> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut free = volume.free_bytes()?;
-    while begun.elapsed() < RECLAIM_TIMEOUT {
+    while started.elapsed() < RECLAIM_TIMEOUT {
         sleep(Duration::from_secs(3)).await;
         let now = volume.free_bytes()?;
         if now <= free {
@@ -188,14 +193,14 @@ async fn wait_for_stable_free_space(volume: &SmallVolume) -> anyhow::Result<()> 
 }
 
 async fn wait_until_writable(client: &mut Client, round: usize) -> anyhow::Result<()> {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         let written = client.publish("small.again", "1").await;
         if written.is_done() {
             return Ok(());
         }
         anyhow::ensure!(
-            begun.elapsed() < RECLAIM_TIMEOUT,
+            started.elapsed() < RECLAIM_TIMEOUT,
             "round {round}: writes are still rejected after all configs were deleted: {written:?}"
         );
         sleep(Duration::from_millis(200)).await;

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::node::{Node, POLL, Spec};
+use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
 
 const WRITERS: usize = 4;
@@ -27,10 +27,10 @@ const RATE: f64 = 50.0;
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Maximum duration of a write while a foreign node connects. It allows for a slow disk, but not for an election.
-const GAP_MAX: Duration = Duration::from_secs(2);
+const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 
 /// Runs all cases in the order given at the beginning of this file.
-pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("old-folders");
     let specs = Cluster::specs(server, 3, scratch.path())?;
     let mut stranger = foreign_cluster_node(server, &specs, scratch.path()).await?;
@@ -44,7 +44,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     cluster.wait_until_converged(HEAL_TIMEOUT).await?;
     cluster.kill(&[1, 2])?;
     cluster.nodes[0].kill()?;
-    force_single(server, &cluster.nodes[0])?;
+    force_single_node(server, &cluster.nodes[0])?;
     cluster.nodes[0].start()?;
     cluster.nodes[0].wait_until_writable(START_TIMEOUT).await?;
     log_progress("two of three nodes are lost; recovering the third");
@@ -53,26 +53,26 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     for place in [1, 2] {
         let watch = LatencyWatch::start(&ledger, &survivor);
         cluster.nodes[place].start()?;
-        let told = wait_for_log(&mut cluster.nodes[place], "has left cluster").await;
-        report.require(told, || {
+        let reported = wait_for_log(&mut cluster.nodes[place], "has left cluster").await;
+        report.require(reported, || {
             format!(
                 "old node {} was not notified that it no longer belongs to the cluster",
                 place + 1
             )
         });
         watch
-            .end(&mut cluster.nodes[0], "an old member", &mut report)
+            .stop_and_check(&mut cluster.nodes[0], "an old member", &mut report)
             .await;
         cluster.nodes[place].kill()?;
     }
     let watch = LatencyWatch::start(&ledger, &survivor);
     stranger.start()?;
-    let told = wait_for_log(&mut stranger, "belongs to cluster").await;
-    report.require(told, || {
+    let reported = wait_for_log(&mut stranger, "belongs to cluster").await;
+    report.require(reported, || {
         "the node from another cluster was not notified of the cluster mismatch".to_owned()
     });
     watch
-        .end(&mut cluster.nodes[0], "a node of another cluster", &mut report)
+        .stop_and_check(&mut cluster.nodes[0], "a node of another cluster", &mut report)
         .await;
     stranger.kill()?;
     log_progress("old members and a node from another cluster were rejected");
@@ -96,13 +96,13 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
 }
 
 /// Creates a stopped node of another cluster. In its membership, node 1 has the address of this cluster's node 1.
-async fn foreign_cluster_node(server: &Path, specs: &[Spec], directory: &Path) -> anyhow::Result<Node> {
-    let port = loadtest::ports::pairs(4)?;
+async fn foreign_cluster_node(server: &Path, specs: &[NodeSpec], directory: &Path) -> anyhow::Result<Node> {
+    let port = loadtest::ports::free_port_pairs(4)?;
     let port = port
         .into_iter()
         .find(|port| specs.iter().all(|spec| spec.http != *port));
     let port = port.ok_or_else(|| anyhow::anyhow!("no free port"))?;
-    let mut founder = Node::new(Spec::standalone(
+    let mut founder = Node::new(NodeSpec::standalone(
         server.into(),
         2,
         port,
@@ -123,15 +123,15 @@ async fn foreign_cluster_node(server: &Path, specs: &[Spec], directory: &Path) -
     Ok(founder)
 }
 
-fn force_single(server: &Path, node: &Node) -> anyhow::Result<()> {
+fn force_single_node(server: &Path, node: &Node) -> anyhow::Result<()> {
     let output = Command::new(server)
         .args(["recover", "force-single", "--yes", "--data-dir"])
         .arg(&node.spec.data)
         .env_clear()
         .current_dir(&node.spec.directory)
         .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "recover force-single: {said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "recover force-single: {printed}");
     Ok(())
 }
 
@@ -157,8 +157,8 @@ async fn restore_old_copy(
     // third node.
     cluster.nodes[2].start()?;
     cluster.nodes[1].start()?;
-    let told = wait_for_log(&mut cluster.nodes[2], "is an outdated copy").await;
-    report.require(told, || {
+    let reported = wait_for_log(&mut cluster.nodes[2], "is an outdated copy").await;
+    report.require(reported, || {
         "node 3 did not detect that its data directory is an outdated copy".to_owned()
     });
     cluster.nodes[0].start()?;
@@ -175,10 +175,10 @@ async fn run_duplicate_node(
     ledger: &Arc<Ledger>,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let port = loadtest::ports::pairs(1)?;
+    let port = loadtest::ports::free_port_pairs(1)?;
     let port = port.first().copied().unwrap_or_default();
     let directory = cluster.nodes[2].spec.directory.join("copy");
-    let spec = Spec::standalone(cluster.nodes[2].spec.server.clone(), 3, port, directory)?;
+    let spec = NodeSpec::standalone(cluster.nodes[2].spec.server.clone(), 3, port, directory)?;
     cluster.nodes[2].kill()?;
     copy_data_dir(&cluster.nodes[2].spec.data, &spec.data)?;
     cluster.nodes[2].start()?;
@@ -186,12 +186,12 @@ async fn run_duplicate_node(
     let mut copy = Node::new(spec);
     let watch = LatencyWatch::start(ledger, &cluster.addresses());
     copy.start()?;
-    let told = wait_for_log(&mut copy, "another process is running as node 3").await;
-    report.require(told, || {
+    let reported = wait_for_log(&mut copy, "another process is running as node 3").await;
+    report.require(reported, || {
         "the copy of node 3's data directory was not rejected".to_owned()
     });
     watch
-        .end(&mut cluster.nodes[2], "a copy of its data directory", report)
+        .stop_and_check(&mut cluster.nodes[2], "a copy of its data directory", report)
         .await;
     copy.kill()?;
     log_progress("ran a copy of a data directory alongside the original");
@@ -213,7 +213,7 @@ impl LatencyWatch {
         let slowest = tokio::spawn(async move {
             let (mut count, mut since) = (counted.count(WriteOutcome::Done), Instant::now());
             loop {
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
                 let now = counted.count(WriteOutcome::Done);
                 if let Ok(mut longest) = longest.lock() {
                     *longest = since.elapsed().max(*longest);
@@ -233,18 +233,18 @@ impl LatencyWatch {
     }
 
     /// Checks that, after `who` has connected, the node is still running and writes have continued.
-    async fn end(self, node: &mut Node, who: &str, report: &mut Report) {
+    async fn stop_and_check(self, node: &mut Node, who: &str, report: &mut Report) {
         // The foreign node connects repeatedly. This leaves time for several attempts.
         sleep(Duration::from_secs(2)).await;
         self.slowest.abort();
         self.writers.stop().await;
         self.ledger.wait_for_pending_writes().await;
         let gap = self.gap.lock().map(|gap| *gap).unwrap_or_default();
-        report.figure(
+        report.add_measurement(
             &format!("longest write gap while running alongside {who}"),
             format!("{} ms", gap.as_millis()),
         );
-        if gap > GAP_MAX {
+        if gap > WRITE_LATENCY_MAX {
             report.add_violation(format!(
                 "no write was acknowledged for {} ms while running alongside {who}",
                 gap.as_millis()
@@ -263,7 +263,7 @@ async fn wait_for_log(node: &mut Node, words: &str) -> bool {
         if node.output().contains(words) {
             return true;
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     false
 }

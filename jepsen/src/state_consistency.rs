@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, Reply};
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
 
 const DIFFERS_METRIC: &str = "rnacos_state_differs";
@@ -31,22 +31,22 @@ pub async fn divergence_metrics(address: SocketAddr) -> Option<(u64, f64)> {
 
 /// Checks a cluster without faults: every node must have compared itself after this call began, and found no
 /// difference.
-pub async fn check_consistency(addresses: &[SocketAddr], patience: Duration, report: &mut Report) {
-    let began = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let enough = began.as_secs_f64() + DETECTION_SECONDS;
-    let deadline = Instant::now() + patience;
+pub async fn check_consistency(addresses: &[SocketAddr], timeout: Duration, report: &mut Report) {
+    let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let enough = started.as_secs_f64() + DETECTION_SECONDS;
+    let deadline = Instant::now() + timeout;
     for (place, address) in addresses.iter().enumerate() {
-        let mut said = divergence_metrics(*address).await;
-        if said.is_none() {
-            report.figure("data compared", "not reported by the nodes");
+        let mut output = divergence_metrics(*address).await;
+        if output.is_none() {
+            report.add_measurement("data compared", "not reported by the nodes");
             return;
         }
-        while said.is_none_or(|(_, compared)| compared < enough) && Instant::now() < deadline {
-            sleep(POLL).await;
-            said = divergence_metrics(*address).await;
+        while output.is_none_or(|(_, compared)| compared < enough) && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+            output = divergence_metrics(*address).await;
         }
         let node = place + 1;
-        match said {
+        match output {
             Some((0, compared)) if compared >= enough => {}
             Some((0, _)) | None => {
                 report.add_violation(format!(

@@ -23,7 +23,7 @@ pub struct Call {
 
 /// True if `strace` can be used on this machine.
 #[must_use]
-pub fn available() -> bool {
+pub fn is_available() -> bool {
     Command::new("strace")
         .args(["-o", "/dev/null", "true"])
         .status()
@@ -106,7 +106,7 @@ pub fn was_injected(text: &str) -> bool {
 /// Parses the output of strace. Skips process exits, signals, and an incomplete last line.
 #[must_use]
 pub fn parse(text: &str) -> Vec<Call> {
-    let mut begun: Vec<(&str, &str, f64)> = Vec::new();
+    let mut started: Vec<(&str, &str, f64)> = Vec::new();
     let mut calls = Vec::new();
     for line in text.lines() {
         let Some((thread, rest)) = line.split_once(char::is_whitespace) else {
@@ -117,23 +117,23 @@ pub fn parse(text: &str) -> Vec<Call> {
         };
         let Ok(time) = time.parse::<f64>() else { continue };
         if let Some(head) = rest.strip_suffix("<unfinished ...>") {
-            begun.push((thread, head, time));
+            started.push((thread, head, time));
         } else if let Some(resumed) = rest.strip_prefix("<... ") {
-            let Some(at) = begun.iter().position(|(of, _, _)| *of == thread) else {
+            let Some(at) = started.iter().position(|(of, _, _)| *of == thread) else {
                 continue;
             };
-            let (_, head, entered) = begun.swap_remove(at);
+            let (_, head, entered) = started.swap_remove(at);
             let tail = resumed.split_once("resumed>").map_or("", |(_, tail)| tail);
-            calls.extend(call(thread, &format!("{head}{tail}"), entered, Some(time)));
+            calls.extend(parse_call(thread, &format!("{head}{tail}"), entered, Some(time)));
         } else {
-            calls.extend(call(thread, rest, time, None));
+            calls.extend(parse_call(thread, rest, time, None));
         }
     }
     calls
 }
 
 /// Parses a line of the form `name(arguments) = value <duration>`.
-fn call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
+fn parse_call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
     let (name, rest) = text.split_once('(')?;
     let (arguments, result) = rest.rsplit_once(") = ").or_else(|| rest.rsplit_once(')'))?;
     let result = result.trim_start_matches([' ', '=']);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, parse_success};
+use loadtest::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, parse_success};
 use loadtest::naming::{GROUP, REGISTER, Registration};
 use proto::nacos::Message as _;
 use proto::nacos::naming::{
@@ -16,7 +16,7 @@ use proto::nacos::remote::HealthCheckRequest;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
 
 /// Number of instances of each service.
@@ -72,14 +72,14 @@ impl Subscribers {
         });
         let client = |number| tokio::spawn(run(Arc::clone(&shared), number));
         let clients: Vec<_> = (0..count).map(client).collect();
-        let begun = Instant::now();
+        let started = Instant::now();
         while shared.registered.load(Relaxed) < clients.len() {
             anyhow::ensure!(
-                begun.elapsed() < CONVERGENCE_TIMEOUT,
+                started.elapsed() < CONVERGENCE_TIMEOUT,
                 "only {} of {count} gRPC clients registered",
                 shared.registered.load(Relaxed)
             );
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         shared.all_there.store(true, Relaxed);
         Ok(Subscribers { shared, clients })
@@ -92,13 +92,13 @@ impl Subscribers {
         }
         let services = (self.clients.len() as u32).div_ceil(INSTANCES_PER_SERVICE);
         for address in &self.shared.addresses {
-            let begun = Instant::now();
-            while let Err(why) = all_listed(*address, self.clients.len(), services).await {
-                if begun.elapsed() > CONVERGENCE_TIMEOUT {
+            let started = Instant::now();
+            while let Err(why) = check_all_listed(*address, self.clients.len(), services).await {
+                if started.elapsed() > CONVERGENCE_TIMEOUT {
                     report.add_violation(format!("{address} at the end: {why}"));
                     break;
                 }
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
         self.shared.stop.store(true, Relaxed);
@@ -107,12 +107,12 @@ impl Subscribers {
         }
         let wrong = std::mem::take(&mut *self.shared.wrong.lock().unwrap_or_else(PoisonError::into_inner));
         wrong.into_iter().for_each(|what| report.add_violation(what));
-        report.figure("lists received by gRPC clients", self.shared.lists.load(Relaxed));
-        report.figure("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
+        report.add_measurement("lists received by gRPC clients", self.shared.lists.load(Relaxed));
+        report.add_measurement("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
     }
 }
 
-fn service_of(client: u32) -> String {
+fn client_service_name(client: u32) -> String {
     format!("upgrade.{}", client / INSTANCES_PER_SERVICE)
 }
 
@@ -125,14 +125,14 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
     }
 }
 
-async fn all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result<(), String> {
+async fn check_all_listed(address: SocketAddr, wanted: usize, services: u32) -> Result<(), String> {
     let opened = timeout(CALL_TIMEOUT, Sdk::open(grpc_address(address), ignore_pushes())).await;
     let mut sdk = opened
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
     let mut found = 0;
     for number in 0..services {
-        found += subscribe(&mut sdk, &service_of(number * INSTANCES_PER_SERVICE)).await?;
+        found += subscribe(&mut sdk, &client_service_name(number * INSTANCES_PER_SERVICE)).await?;
     }
     if found == wanted {
         Ok(())
@@ -156,7 +156,7 @@ async fn run(shared: Arc<Shared>, number: u32) {
     while !shared.stop.load(Relaxed) {
         node = (node + 1) % shared.addresses.len();
         let Ok(mut sdk) = connect(&shared, number, node).await else {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
             continue;
         };
         let counter = if is_first {
@@ -169,7 +169,7 @@ async fn run(shared: Arc<Shared>, number: u32) {
         loop {
             sleep(HEALTH_CHECK_INTERVAL).await;
             let answer = timeout(CALL_TIMEOUT, sdk.send_request(&HealthCheckRequest::default())).await;
-            if !matches!(answer, Ok(Ok(_))) || !sdk.usable() {
+            if !matches!(answer, Ok(Ok(_))) || !sdk.is_usable() {
                 break;
             }
         }
@@ -177,12 +177,12 @@ async fn run(shared: Arc<Shared>, number: u32) {
 }
 
 async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, String> {
-    let told = Arc::clone(shared);
-    let on_push: OnPush = Arc::new(move |push| {
+    let reported = Arc::clone(shared);
+    let on_push: PushHandler = Arc::new(move |push| {
         if push.type_name() == NotifySubscriberRequest::TYPE
             && let Ok(notice) = push.read::<NotifySubscriberRequest<'_>>()
         {
-            told.check_list(number, notice.service_info.hosts.len(), "a push");
+            reported.check_list(number, notice.service_info.hosts.len(), "a push");
         }
     });
     let opened = timeout(
@@ -193,7 +193,7 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
     let mut sdk = opened
         .map_err(|late| late.to_string())?
         .map_err(|error| error.to_string())?;
-    let service = service_of(number);
+    let service = client_service_name(number);
     let registration = Registration {
         service: &service,
         instance: number,

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use loadtest::process::Scratch;
-use loadtest::run::{Check, Plan, Workload};
+use loadtest::process::ScratchDir;
+use loadtest::run::{Plan, VerificationLevel, Workload};
 use tokio::time::sleep;
 
 use crate::api::{Client, Outcome};
@@ -17,7 +17,7 @@ use crate::verdict::{Report, log_progress};
 const TRACED_WRITES: usize = 30;
 
 /// Traced system calls: syncs, and those that write to files or send to clients.
-const CALLS: &str = "fdatasync,fsync,write,pwrite64,writev,sendto,sendmsg";
+const TRACED_SYSCALLS: &str = "fdatasync,fsync,write,pwrite64,writev,sendto,sendmsg";
 
 /// Numbers of clients for which the writes per sync are measured.
 const CLIENTS: [usize; 3] = [1, 32, 256];
@@ -26,9 +26,9 @@ const CLIENTS: [usize; 3] = [1, 32, 256];
 const MEASUREMENT_DURATION: Duration = Duration::from_secs(3);
 
 /// Traces single writes through a cluster of three nodes. Then counts syncs under load with one node and with three.
-pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("syncs");
-    if !strace::available() {
+    if !strace::is_available() {
         report.mark_inconclusive("strace is unavailable (not installed, or tracing is not permitted)");
         return Ok(report);
     }
@@ -69,7 +69,7 @@ fn now() -> f64 {
 
 /// Counts the log syncs that completed within a period, excluding syncs of the state and of the file that records the
 /// fsync position.
-fn log_syncs(calls: &[Call], from: f64, to: f64) -> usize {
+fn count_log_syncs(calls: &[Call], from: f64, to: f64) -> usize {
     let within = |call: &&Call| call.entered >= from && call.returned <= to;
     calls.iter().filter(is_log_sync).filter(within).count()
 }
@@ -82,8 +82,9 @@ fn is_response(call: &&Call) -> bool {
     call.arguments.contains("HTTP/1.1 200")
 }
 
-async fn trace_writes(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow::Result<()> {
-    let (cluster, files) = start_traced_cluster(server, &scratch.path().join("follow"), 3, CALLS).await?;
+async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) -> anyhow::Result<()> {
+    let (cluster, files) =
+        start_traced_cluster(server, &scratch.path().join("follow"), 3, TRACED_SYSCALLS).await?;
     let addresses = cluster.addresses();
     let mut writes = Vec::new();
     for number in 0..TRACED_WRITES {
@@ -119,7 +120,7 @@ async fn trace_writes(server: &Path, scratch: &Scratch, report: &mut Report) -> 
         };
         let synced = calls
             .iter()
-            .filter(|calls| log_syncs(calls, *sent, answer.entered) > 0)
+            .filter(|calls| count_log_syncs(calls, *sent, answer.entered) > 0)
             .count();
         fewest = fewest.min(synced);
         if synced * 2 > calls.len() {
@@ -131,7 +132,7 @@ async fn trace_writes(server: &Path, scratch: &Scratch, report: &mut Report) -> 
             ));
         }
     }
-    report.figure(
+    report.add_measurement(
         "writes acknowledged after a sync on a majority",
         format!("{on_majority} of {}", writes.len()),
     );
@@ -150,7 +151,7 @@ async fn trace_writes(server: &Path, scratch: &Scratch, report: &mut Report) -> 
 
 async fn count_writes_per_sync(
     server: &Path,
-    scratch: &Scratch,
+    scratch: &ScratchDir,
     nodes: usize,
     report: &mut Report,
 ) -> anyhow::Result<()> {
@@ -160,13 +161,13 @@ async fn count_writes_per_sync(
     let mut runs = Vec::new();
     for clients in CLIENTS {
         let from = now();
-        let figures = loadtest::run::run(load(&cluster, clients)).await?;
+        let figures = loadtest::run::run(load_plan(&cluster, clients)).await?;
         runs.push((clients, figures, from, now()));
     }
     drop(cluster);
     let calls = read_calls(&files[leader])?;
     for (clients, figures, from, to) in runs {
-        let syncs = log_syncs(&calls, from, to);
+        let syncs = count_log_syncs(&calls, from, to);
         report.require(figures.operations > 0 && syncs > 0, || {
             format!(
                 "{clients} clients: {} writes, {syncs} syncs in the trace",
@@ -179,7 +180,7 @@ async fn count_writes_per_sync(
         #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
         let share = figures.operations as f64 / syncs.max(1) as f64;
         let name = format!("{nodes} node(s), {clients} clients: writes per sync on the leader");
-        report.figure(
+        report.add_measurement(
             &name,
             format!("{share:.1} ({} writes, {syncs} syncs)", figures.operations),
         );
@@ -187,7 +188,7 @@ async fn count_writes_per_sync(
     Ok(())
 }
 
-fn load(cluster: &Cluster, clients: usize) -> Plan {
+fn load_plan(cluster: &Cluster, clients: usize) -> Plan {
     Plan {
         name: "syncs".to_owned(),
         addresses: cluster.addresses().iter().map(ToString::to_string).collect(),
@@ -198,7 +199,7 @@ fn load(cluster: &Cluster, clients: usize) -> Plan {
         size: 256,
         keys: 1000,
         rate: None,
-        check: Check::Content,
+        check: VerificationLevel::Content,
         seed: clients as u64,
         pids: Vec::new(),
         sync_metric: String::new(),

@@ -12,14 +12,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::node::{Node, POLL};
+use crate::node::{Node, POLL_INTERVAL};
 use crate::subscribers::Subscribers;
 use crate::verdict::{Durations, Report, log_progress};
 
@@ -34,7 +34,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
 const NODES: usize = 3;
 /// Data ID of the config that the listeners watch. Its content is the number of its last change.
-const WATCHED: &str = "upgrade.watched";
+const WATCHED_CONFIG: &str = "upgrade.watched";
 /// Interval between two changes of the watched config.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(300);
 /// Maximum time for which the server holds a poll. It is shorter than in SDKs, so that polls also begin and end
@@ -61,9 +61,9 @@ pub struct Plan {
 }
 
 /// Replaces every node three times: with the new version, with the old one, and with the new one again.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("upgrade");
-    let mut cluster = Cluster::on_loopback(&plan.from, NODES, scratch.path()).await?;
+    let mut cluster = Cluster::start_on_loopback(&plan.from, NODES, scratch.path()).await?;
     let addresses = cluster.addresses();
     let ledger = Arc::new(Ledger::default());
     let load = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
@@ -78,16 +78,16 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     for (name, binary, setting) in ways {
         for node in &mut cluster.nodes {
             sleep(plan.between).await;
-            let begun = Instant::now();
-            if let Err(error) = replace(node, binary, setting).await {
+            let started = Instant::now();
+            if let Err(error) = replace_binary(node, binary, setting).await {
                 report.add_violation(format!("{name}: {error:#}"));
                 return Ok(report);
             }
-            replacements.add(begun.elapsed());
+            replacements.add(started.elapsed());
             log_progress(format!(
                 "node {}: {name} after {} ms, {} writes acknowledged so far",
                 node.spec.id,
-                begun.elapsed().as_millis(),
+                started.elapsed().as_millis(),
                 ledger.count(WriteOutcome::Done)
             ));
         }
@@ -99,7 +99,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("at the end: {error:#}"));
     }
-    report.figure("replacement of a node", &replacements);
+    report.add_measurement("replacement of a node", &replacements);
     report.require(ledger.count(WriteOutcome::Done) >= replacements.count(), || {
         "fewer than one write per node replacement was acknowledged".to_owned()
     });
@@ -109,7 +109,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
 
 /// Stops a node with SIGTERM and starts the other binary. Returns when the node accepts writes, so that the next one
 /// can be replaced.
-pub(crate) async fn replace(
+pub(crate) async fn replace_binary(
     node: &mut Node,
     binary: &Path,
     setting: Option<(&str, &str)>,
@@ -143,14 +143,14 @@ impl ClientResults {
     }
 }
 
-/// Acknowledged changes of [`WATCHED`], with their times.
-type Changes = Mutex<BTreeMap<u64, Instant>>;
+/// Acknowledged changes of [`WATCHED_CONFIG`], with their times.
+type AcknowledgedChanges = Mutex<BTreeMap<u64, Instant>>;
 
 /// Clients and listeners that retry failed requests on the next node.
 struct RetryingClients {
     stop: Arc<AtomicBool>,
     notes: Arc<Mutex<ClientResults>>,
-    changes: Arc<Changes>,
+    changes: Arc<AcknowledgedChanges>,
     heard: Vec<Arc<AtomicU64>>,
     patience: u32,
     changer: JoinHandle<()>,
@@ -163,7 +163,7 @@ impl RetryingClients {
             Arc::<AtomicBool>::default(),
             Arc::<Mutex<ClientResults>>::default(),
         );
-        let changes = Arc::<Changes>::default();
+        let changes = Arc::<AcknowledgedChanges>::default();
         let changer = ConfigPublisher {
             clients: clients(addresses, RETRY_WINDOW * patience),
             patience: RETRY_WINDOW * patience,
@@ -207,7 +207,7 @@ impl RetryingClients {
         let deadline = Instant::now() + NOTIFICATION_TIMEOUT * self.patience;
         let knows = |heard: &Arc<AtomicU64>| heard.load(Ordering::Relaxed) >= last;
         while !self.heard.iter().all(knows) && Instant::now() < deadline {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         for (number, heard) in self.heard.iter().enumerate() {
             if !knows(heard) {
@@ -225,8 +225,8 @@ impl RetryingClients {
             .wrong
             .into_iter()
             .for_each(|what| report.add_violation(what));
-        report.figure("write and read latency, including retries", &notes.answers);
-        report.figure("from a change to its listeners", &notes.told);
+        report.add_measurement("write and read latency, including retries", &notes.answers);
+        report.add_measurement("from a change to its listeners", &notes.told);
         report.require(last > 0, || "no change was acknowledged".to_owned());
         report.require(notes.told.count() > 0, || {
             "no listener was notified of a change".to_owned()
@@ -234,17 +234,17 @@ impl RetryingClients {
     }
 }
 
-fn clients(addresses: &[SocketAddr], patience: Duration) -> Vec<Client> {
-    let client = |address: &SocketAddr| Client::new(*address, patience);
+fn clients(addresses: &[SocketAddr], timeout: Duration) -> Vec<Client> {
+    let client = |address: &SocketAddr| Client::new(*address, timeout);
     addresses.iter().map(client).collect()
 }
 
-/// Repeatedly publishes [`WATCHED`] and reads it back, each on the first node that responds.
+/// Repeatedly publishes [`WATCHED_CONFIG`] and reads it back, each on the first node that responds.
 struct ConfigPublisher {
     clients: Vec<Client>,
     patience: Duration,
     notes: Arc<Mutex<ClientResults>>,
-    changes: Arc<Changes>,
+    changes: Arc<AcknowledgedChanges>,
     stop: Arc<AtomicBool>,
 }
 
@@ -262,7 +262,7 @@ impl ConfigPublisher {
     }
 
     async fn change(&mut self, number: u64) {
-        let (content, begun) = (number.to_string(), Instant::now());
+        let (content, started) = (number.to_string(), Instant::now());
         if self
             .request_with_failover(ConfigRequest::Write(&content))
             .await
@@ -277,7 +277,7 @@ impl ConfigPublisher {
             .insert(number, acknowledged);
         let read = self.request_with_failover(ConfigRequest::Read).await;
         ClientResults::add(&self.notes, |notes| {
-            notes.answers.add(acknowledged - begun);
+            notes.answers.add(acknowledged - started);
             if read.as_ref().is_some_and(|read| read.as_ref() != Some(&content)) {
                 notes
                     .wrong
@@ -288,22 +288,24 @@ impl ConfigPublisher {
 
     /// Tries each node until one responds. Records an error if none responds in time.
     async fn request_with_failover(&mut self, ask: ConfigRequest<'_>) -> Option<Option<String>> {
-        let (begun, mut last) = (Instant::now(), String::new());
-        while begun.elapsed() < self.patience {
+        let (started, mut last) = (Instant::now(), String::new());
+        while started.elapsed() < self.patience {
             let client = &mut self.clients[0];
             let asked = async {
                 match ask {
-                    ConfigRequest::Write(content) => client.publish(WATCHED, content).await.map(|()| None),
-                    ConfigRequest::Read => client.get(WATCHED, true).await,
+                    ConfigRequest::Write(content) => {
+                        client.publish(WATCHED_CONFIG, content).await.map(|()| None)
+                    }
+                    ConfigRequest::Read => client.get(WATCHED_CONFIG, true).await,
                 }
             };
-            match tokio::time::timeout_at(begun + self.patience, asked).await {
+            match tokio::time::timeout_at(started + self.patience, asked).await {
                 Ok(Outcome::Done(answer)) => return Some(answer),
                 Ok(Outcome::Refused(why) | Outcome::Unknown(why)) => last = why,
                 Err(_) => last.push_str("; then no response"),
             }
             self.clients.rotate_left(1);
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         let ms = self.patience.as_millis();
         ClientResults::add(&self.notes, |notes| {
@@ -321,14 +323,14 @@ enum ConfigRequest<'a> {
     Read,
 }
 
-/// Polls for changes of [`WATCHED`], and fails over to the next node if one does not respond.
+/// Polls for changes of [`WATCHED_CONFIG`], and fails over to the next node if one does not respond.
 struct Listener {
     clients: Vec<Client>,
     node: usize,
     heard: Arc<AtomicU64>,
     told_within: Duration,
     notes: Arc<Mutex<ClientResults>>,
-    changes: Arc<Changes>,
+    changes: Arc<AcknowledgedChanges>,
 }
 
 impl Listener {
@@ -336,12 +338,12 @@ impl Listener {
         let mut has: Option<String> = None;
         loop {
             let client = &mut self.clients[self.node];
-            let told = client
-                .poll([(WATCHED, has.as_deref())].into_iter(), POLL_HOLD_TIME)
+            let reported = client
+                .poll([(WATCHED_CONFIG, has.as_deref())].into_iter(), POLL_HOLD_TIME)
                 .await;
-            let read = match told {
+            let read = match reported {
                 Outcome::Done(keys) if keys.is_empty() => continue,
-                Outcome::Done(_) => client.get(WATCHED, false).await,
+                Outcome::Done(_) => client.get(WATCHED_CONFIG, false).await,
                 Outcome::Refused(why) | Outcome::Unknown(why) => Outcome::Unknown(why),
             };
             match read {
@@ -352,7 +354,7 @@ impl Listener {
                 }
                 Outcome::Refused(_) | Outcome::Unknown(_) => {
                     self.node = (self.node + 1) % self.clients.len();
-                    sleep(POLL).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
         }

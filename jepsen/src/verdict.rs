@@ -53,13 +53,13 @@ impl Report {
     }
 
     /// Adds a measurement.
-    pub fn figure(&mut self, name: &str, value: impl fmt::Display) {
+    pub fn add_measurement(&mut self, name: &str, value: impl fmt::Display) {
         self.figures.push((name.to_owned(), value.to_string()));
     }
 
     /// Returns the value of a measurement; empty if there is none with this name.
     #[must_use]
-    pub fn figure_of(&self, name: &str) -> &str {
+    pub fn measurement(&self, name: &str) -> &str {
         let mut figures = self.figures.iter();
         figures
             .find(|(found, _)| found == name)

@@ -35,11 +35,11 @@ pub(crate) struct Client {
 
 impl Client {
     /// Registers as an SDK does.
-    pub(crate) async fn registered(pipe: DuplexStream) -> anyhow::Result<Client> {
+    pub(crate) async fn connect_and_register(pipe: DuplexStream) -> anyhow::Result<Client> {
         let mut client = Client { pipe, next_stream: 1 };
         let mut out = PREFACE.to_vec();
-        append(&mut out, SETTINGS, 0, 0, &[]);
-        append(&mut out, WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
+        append_frame(&mut out, SETTINGS, 0, 0, &[]);
+        append_frame(&mut out, WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
         client.pipe.write_all(&out).await?;
         let is_checked = client.call(&ServerCheckRequest::default()).await?;
         anyhow::ensure!(is_checked, "the node has refused the server check");
@@ -56,7 +56,7 @@ impl Client {
             .open_stream("/BiRequestStream/requestBiStream", &setup, 0)
             .await?;
         let known = async {
-            while !client.is_known().await? {}
+            while !client.is_registered().await? {}
             anyhow::Ok(())
         };
         timeout(CALL_TIMEOUT, known).await.context("not registered")??;
@@ -64,7 +64,7 @@ impl Client {
     }
 
     /// Sends a health check. Returns false if the node does not know this client.
-    pub(crate) async fn is_known(&mut self) -> anyhow::Result<bool> {
+    pub(crate) async fn is_registered(&mut self) -> anyhow::Result<bool> {
         self.call(&HealthCheckRequest::default()).await
     }
 
@@ -93,8 +93,8 @@ impl Client {
             headers.extend([name, &[u8::try_from(value.len())?], value.as_bytes()].concat());
         }
         let mut out = Vec::new();
-        append(&mut out, HEADERS, END_HEADERS, stream, &headers);
-        append(
+        append_frame(&mut out, HEADERS, END_HEADERS, stream, &headers);
+        append_frame(
             &mut out,
             DATA,
             flags,
@@ -131,7 +131,7 @@ impl Client {
     }
 }
 
-fn append(out: &mut Vec<u8>, kind: u8, flags: u8, stream: u32, body: &[u8]) {
+fn append_frame(out: &mut Vec<u8>, kind: u8, flags: u8, stream: u32, body: &[u8]) {
     out.extend_from_slice(&(body.len() as u32).to_be_bytes()[1..]);
     out.extend_from_slice(&[kind, flags]);
     out.extend_from_slice(&stream.to_be_bytes());

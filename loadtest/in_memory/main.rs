@@ -31,7 +31,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Duration of the measurement. The node scans for unresponsive clients several times during it.
-const MEASURED: Duration = Duration::from_secs(30);
+const MEASUREMENT_DURATION: Duration = Duration::from_secs(30);
 /// Maximum number of bytes in flight in each direction of a pipe.
 const PIPE_BYTES: usize = 64 << 10;
 
@@ -51,9 +51,9 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn measure(count: u32) -> anyhow::Result<()> {
-    let folder = tempfile::tempdir()?;
+    let dir = tempfile::tempdir()?;
     let settings = Settings::with(&[
-        ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
+        ("RNACOS_DATA_DIR", &dir.path().to_string_lossy()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
         ("RNACOS_HTTP_PORT", "0"),
         ("RNACOS_HTTP_CONSOLE_PORT", "0"),
@@ -82,22 +82,22 @@ async fn measure(count: u32) -> anyhow::Result<()> {
 
     let (empty_bytes, checks, mut clients) =
         (procfs::anonymous_bytes(&process)?, Arc::default(), JoinSet::new());
-    let begun = Instant::now();
+    let started = Instant::now();
     for number in 0..count {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
         let remote = (std::net::Ipv4Addr::from((10 << 24) + number), 40_000);
         port.spawn_connection(remote.into(), local, ConnectionStreamKind::Memory(theirs));
-        let client = Client::registered(ours).await;
+        let client = Client::connect_and_register(ours).await;
         let client = client.with_context(|| format!("connection {number}"))?;
         let first_check = Instant::now() + HEALTH_CHECK_INTERVAL * number / count;
         clients.spawn(check_health(client, first_check, Arc::clone(&checks)));
     }
-    let connecting = begun.elapsed();
+    let connecting = started.elapsed();
 
     sleep(2 * HEALTH_CHECK_INTERVAL).await;
     let (before, checks_before) = (procfs::usage(&process)?, checks.load(Relaxed));
     tokio::select! {
-        () = sleep(MEASURED) => {}
+        () = sleep(MEASUREMENT_DURATION) => {}
         Some(ended) = clients.join_next() => anyhow::bail!("a connection has ended: {:?}", ended?),
     }
     let (cpu, checked) = (
@@ -110,7 +110,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
         "{count} connections in {:.1} s: {:.1} KiB each, {:.0} health checks a second, {:.1} µs of CPU each",
         connecting.as_secs_f64(),
         grown_bytes as f64 / 1_024.0 / f64::from(count),
-        checked as f64 / MEASURED.as_secs_f64(),
+        checked as f64 / MEASUREMENT_DURATION.as_secs_f64(),
         cpu.as_secs_f64() * 1e6 / checked as f64,
     )?;
     clients.shutdown().await;
@@ -122,7 +122,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
 async fn check_health(mut client: Client, mut due: Instant, checks: Arc<AtomicU64>) -> anyhow::Error {
     loop {
         sleep_until(due).await;
-        match client.is_known().await {
+        match client.is_registered().await {
             Ok(true) => checks.fetch_add(1, Relaxed),
             Ok(false) => return anyhow::anyhow!("the node has forgotten the client"),
             Err(error) => return error,

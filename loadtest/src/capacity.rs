@@ -19,7 +19,9 @@ use proto::nacos::{Message, Payload};
 use serde::Serialize;
 use tokio::time::timeout;
 
-use crate::grpc::{ClientOptions, OnPush, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{
+    ClientOptions, PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open,
+};
 use crate::naming::{GROUP, REGISTER, Registration};
 use crate::procfs::{self, Usage};
 
@@ -67,7 +69,7 @@ pub struct CapacityPlan {
 
 /// Results of a run.
 #[derive(Debug, Clone, Serialize)]
-pub struct CapacityFigures {
+pub struct CapacityResults {
     /// The case that was run.
     pub case: Case,
     /// Each result with its label.
@@ -76,30 +78,30 @@ pub struct CapacityFigures {
 
 /// Runs a case. Fails if the node returns a wrong response, or rejects a request in any case other than
 /// [`Case::Overflow`].
-pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityFigures> {
+pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResults> {
     wait_until_open(&[plan.address]).await?;
-    let (before, begun) = (plan.usage()?, tokio::time::Instant::now());
+    let (before, started) = (plan.usage()?, tokio::time::Instant::now());
     let mut figures = match case {
-        Case::Listeners | Case::Subscriptions => many::watches(plan, case).await?,
-        Case::Instances => many::instances(plan).await?,
-        Case::Wide => large::list(plan).await?,
-        Case::Config => large::config(plan).await?,
+        Case::Listeners | Case::Subscriptions => many::measure_watches(plan, case).await?,
+        Case::Instances => many::measure_instances(plan).await?,
+        Case::Wide => large::measure_large_list(plan).await?,
+        Case::Config => large::measure_large_config(plan).await?,
         Case::Overflow => overflow::run(plan).await?,
     };
     let used = plan.usage()?.since(before);
     figures.extend([
         ("MiB at most", mib(used.rss_peak_bytes)),
         ("s of CPU", used.cpu.as_secs_f64()),
-        ("s", begun.elapsed().as_secs_f64()),
+        ("s", started.elapsed().as_secs_f64()),
     ]);
-    Ok(CapacityFigures { case, figures })
+    Ok(CapacityResults { case, figures })
 }
 
-type Figures = Vec<(&'static str, f64)>;
+type LabelledResults = Vec<(&'static str, f64)>;
 
 impl CapacityPlan {
     /// Scales a full size, to a minimum of 1.
-    fn scaled(&self, full: usize) -> usize {
+    fn scale_count(&self, full: usize) -> usize {
         ((full as f64 * self.scale).round() as usize).max(1)
     }
 
@@ -119,13 +121,14 @@ impl CapacityPlan {
         }
     }
 
-    async fn open_as(&self, manner: ClientOptions, on_push: OnPush) -> anyhow::Result<Sdk> {
-        let opened = Sdk::open_as(manner, grpc_address(self.address), on_push);
+    async fn open_with_options(&self, manner: ClientOptions, on_push: PushHandler) -> anyhow::Result<Sdk> {
+        let opened = Sdk::open_with_options(manner, grpc_address(self.address), on_push);
         Ok(timeout(REQUEST_TIMEOUT, opened).await.context("connect")??)
     }
 
     async fn open(&self) -> anyhow::Result<Sdk> {
-        self.open_as(self.client_options(), ignore_pushes()).await
+        self.open_with_options(self.client_options(), ignore_pushes())
+            .await
     }
 
     async fn open_many(&self, count: usize) -> anyhow::Result<Vec<Sdk>> {
@@ -215,7 +218,7 @@ fn bytes_per_item(before: Usage, after: Usage, count: usize) -> f64 {
     (after.rss_bytes as f64 - before.rss_bytes as f64) / count.max(1) as f64
 }
 
-impl fmt::Display for CapacityFigures {
+impl fmt::Display for CapacityResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |(what, value): &(&str, f64)| {
             let decimals = if value.fract() == 0.0 || *value >= 100.0 {

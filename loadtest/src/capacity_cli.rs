@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use clap::Args;
 use loadtest::capacity::{self, CapacityPlan, Case};
 use loadtest::ports;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 
 use crate::{print_line, single_node, start_and_wait};
 
@@ -72,7 +72,10 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
 }
 
 async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
-    let (scratch, port) = (Scratch::new(None, "loadtest-capacity")?, ports::pairs(1)?[0]);
+    let (scratch, port) = (
+        ScratchDir::new(None, "loadtest-capacity")?,
+        ports::free_port_pairs(1)?[0],
+    );
     let mut program = single_node(&arguments.server, port, &scratch)?;
     let memory = arguments
         .memory

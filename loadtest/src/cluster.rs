@@ -17,7 +17,7 @@ use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::procfs;
 use crate::relay::Relay;
-use crate::run::{Check, Plan, Workload, run};
+use crate::run::{Plan, VerificationLevel, Workload, run};
 
 /// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.
 const SATURATION_THRESHOLD: f64 = 0.9;
@@ -80,7 +80,7 @@ impl ClusterMeasurement {
         self.nodes.iter().map(|node| node.cpu_us).sum()
     }
 
-    fn follower_us(&self) -> f64 {
+    fn follower_cpu_us(&self) -> f64 {
         let followers = &self.nodes[1..];
         #[expect(clippy::cast_precision_loss, reason = "a few nodes")]
         let count = followers.len().max(1) as f64;
@@ -120,12 +120,7 @@ struct Totals {
 }
 
 impl Servers {
-    async fn start(
-        server: &Path,
-        nodes: usize,
-        plan: &ClusterPlan,
-        folder: &Path,
-    ) -> anyhow::Result<Servers> {
+    async fn start(server: &Path, nodes: usize, plan: &ClusterPlan, dir: &Path) -> anyhow::Result<Servers> {
         let path = std::fs::canonicalize(server)
             .with_context(|| format!("{}: build the server, or specify --server", server.display()))?;
         let mut servers = Servers {
@@ -135,17 +130,17 @@ impl Servers {
             shares: Vec::new(),
         };
         let mut founder = None;
-        for (number, http) in ports::pairs(nodes)?.into_iter().enumerate() {
-            let directory = folder.join(format!("{nodes}-{}", number + 1));
+        for (number, http) in ports::free_port_pairs(nodes)?.into_iter().enumerate() {
+            let directory = dir.join(format!("{nodes}-{}", number + 1));
             std::fs::create_dir_all(&directory)?;
             let grpc = http + GRPC_OFFSET;
-            let mut door = grpc;
+            let mut test_server = grpc;
             if !plan.delay.is_zero() && nodes > 1 {
                 let relay = Relay::open(SocketAddr::from(([127, 0, 0, 1], grpc)), plan.delay).await?;
-                door = relay.port;
+                test_server = relay.port;
                 servers._relays.push(relay);
             }
-            let door = format!("127.0.0.1:{door}");
+            let test_server = format!("127.0.0.1:{test_server}");
             let mut environment = vec![
                 ("RNACOS_HTTP_PORT", http.to_string()),
                 ("RNACOS_GRPC_PORT", grpc.to_string()),
@@ -153,11 +148,11 @@ impl Servers {
                 ("RNACOS_SDK_HOST", "127.0.0.1".to_owned()),
                 ("RNACOS_DATA_DIR", "db".to_owned()),
                 ("RNACOS_RAFT_NODE_ID", (number + 1).to_string()),
-                ("RNACOS_RAFT_NODE_ADDR", door.clone()),
+                ("RNACOS_RAFT_NODE_ADDR", test_server.clone()),
                 ("RUST_LOG", "warn".to_owned()),
             ];
             environment.extend(founder.clone().map(|founder| ("RNACOS_RAFT_JOIN_ADDR", founder)));
-            founder.get_or_insert(door);
+            founder.get_or_insert(test_server);
             let program = Program {
                 path: path.clone(),
                 arguments: Vec::new(),
@@ -176,7 +171,7 @@ impl Servers {
             servers.shares.extend(share);
             let mut child = program.start()?;
             let address = format!("127.0.0.1:{http}");
-            wait_until_serving(&address, Check::Content, || {
+            wait_until_serving(&address, VerificationLevel::Content, || {
                 anyhow::ensure!(
                     child.exit_status()?.is_none(),
                     "a node exited: {}",
@@ -196,7 +191,7 @@ impl Servers {
         for (address, child) in self.addresses.iter().zip(&self.children) {
             totals.push(Totals {
                 usage: procfs::usage(&[child.pid()])?,
-                threads: procfs::threads(child.pid())?,
+                threads: procfs::cpu_by_thread_name(child.pid())?,
                 metrics: metrics_text(address.parse()?)
                     .await
                     .context("failed to fetch metrics")?,
@@ -211,7 +206,7 @@ impl Servers {
         clients: usize,
         seed: u64,
     ) -> anyhow::Result<ClusterMeasurement> {
-        let (before, begun) = (self.totals().await?, Instant::now());
+        let (before, started) = (self.totals().await?, Instant::now());
         let figures = run(Plan {
             name: String::new(),
             addresses: self.addresses.clone(),
@@ -223,13 +218,13 @@ impl Servers {
             keys: 4_096,
             rate: None,
             // Reading all contents back would be included in the cost of writes.
-            check: Check::Length,
+            check: VerificationLevel::Length,
             seed,
             pids: Vec::new(),
             sync_metric: String::new(),
         })
         .await?;
-        let (after, lasted) = (self.totals().await?, begun.elapsed());
+        let (after, lasted) = (self.totals().await?, started.elapsed());
         let count = |totals: &Totals, name: &str| metric_sum(&totals.metrics, name).unwrap_or(0.0);
         let leads = |totals: &Totals| totals.metrics.contains("rnacos_raft_role{role=\"leader\"} 1");
         // The number of log entries is used as the number of writes, so warm-up writes are included in both the costs
@@ -277,7 +272,7 @@ fn cost(after: &Totals, before: &Totals, writes: f64) -> NodeCost {
         (of(after) - of(before)) / writes
     };
     let by_lane = |lane: &str| {
-        let of = |totals: &Totals| lane_sum(&totals.metrics, lane);
+        let of = |totals: &Totals| message_count_for_class(&totals.metrics, lane);
         (lane.to_owned(), (of(after) - of(before)) / writes)
     };
     let used = after.usage.since(before.usage);
@@ -291,7 +286,7 @@ fn cost(after: &Totals, before: &Totals, writes: f64) -> NodeCost {
 }
 
 /// Number of messages of one message class (the `lane` metric label) to all peers.
-fn lane_sum(metrics: &str, lane: &str) -> f64 {
+fn message_count_for_class(metrics: &str, lane: &str) -> f64 {
     let wanted = format!("lane=\"{lane}\"");
     let lines = metrics
         .lines()
@@ -302,12 +297,12 @@ fn lane_sum(metrics: &str, lane: &str) -> f64 {
 }
 
 /// Measures each server alternately as a single node and as a cluster. The results are sorted by number of clients.
-pub async fn compare(plan: &ClusterPlan, folder: &Path) -> anyhow::Result<Vec<ClusterComparison>> {
+pub async fn compare(plan: &ClusterPlan, dir: &Path) -> anyhow::Result<Vec<ClusterComparison>> {
     let mut running = Vec::new();
     for (number, server) in plan.servers.iter().enumerate() {
-        let folder = folder.join(number.to_string());
-        let one = Servers::start(server, 1, plan, &folder).await?;
-        let cluster = Servers::start(server, plan.nodes, plan, &folder).await?;
+        let dir = dir.join(number.to_string());
+        let one = Servers::start(server, 1, plan, &dir).await?;
+        let cluster = Servers::start(server, plan.nodes, plan, &dir).await?;
         running.push((server, one, cluster));
     }
     let mut all = Vec::new();
@@ -402,7 +397,7 @@ impl fmt::Display for ClusterComparison {
         let (cpu, leader, follower) = (
             median(&self.cluster, ClusterMeasurement::cpu_us),
             median(&self.cluster, |turn| turn.nodes[0].cpu_us),
-            median(&self.cluster, ClusterMeasurement::follower_us),
+            median(&self.cluster, ClusterMeasurement::follower_cpu_us),
         );
         write!(
             f,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::cluster::{ClusterComparison, ClusterPlan, compare};
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 use loadtest::work::Workload;
 
 use crate::print_line;
@@ -54,7 +54,7 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
         .flatten()
         .collect();
     for delay in &arguments.delay {
-        let scratch = Scratch::new(None, "loadtest-cluster")?;
+        let scratch = ScratchDir::new(None, "loadtest-cluster")?;
         let plan = ClusterPlan {
             servers: servers.clone(),
             nodes: arguments.nodes.max(1),

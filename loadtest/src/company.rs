@@ -15,7 +15,7 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use self::application::Company;
+use self::application::SimulatedApplications;
 use crate::content::SeededRng;
 use crate::figures::Latency;
 use crate::grpc::wait_until_open;
@@ -25,11 +25,11 @@ use crate::run::resolve;
 /// Time limit for all instance lists to converge.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Interval at which convergence is checked.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Parameters of a run.
 #[derive(Debug, Clone)]
-pub struct CompanyPlan {
+pub struct WorkdayPlan {
     /// Name of the server.
     pub name: String,
     /// HTTP addresses of the nodes.
@@ -48,7 +48,7 @@ pub struct CompanyPlan {
 
 /// Results of a run.
 #[derive(Debug, Clone, Serialize)]
-pub struct CompanyFigures {
+pub struct WorkdayResults {
     /// Name of the server.
     pub name: String,
     /// Number of applications.
@@ -85,12 +85,12 @@ pub struct Phase {
 
 /// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, no node is lost.
 pub async fn run(
-    plan: &CompanyPlan,
+    plan: &WorkdayPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
-) -> anyhow::Result<CompanyFigures> {
+) -> anyhow::Result<WorkdayResults> {
     let nodes = resolve(&plan.addresses)?;
     wait_until_open(&nodes).await?;
-    let company = Arc::new(Company::new(plan.applications, &nodes));
+    let company = Arc::new(SimulatedApplications::new(plan.applications, &nodes));
     let mut phases = Vec::new();
 
     let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
@@ -106,10 +106,10 @@ pub async fn run(
     phases.push(measure.end("idle", wait_for_convergence(&company).await)?);
 
     let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
-    let (begun, mut dice) = (Instant::now(), SeededRng::new(1));
+    let (started, mut dice) = (Instant::now(), SeededRng::new(1));
     for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
-        sleep_until(begun + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
-        company.change(dice.below(plan.applications));
+        sleep_until(started + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
+        company.change_instance(dice.next_below(plan.applications));
     }
     phases.push(measure.end("change", wait_for_convergence(&company).await)?);
 
@@ -124,7 +124,7 @@ pub async fn run(
         let is_still_right = right_after.is_some() && wait_for_convergence(&company).await.is_some();
         phases.push(measure.end("lose a node", right_after.filter(|_| is_still_right))?);
     }
-    Ok(CompanyFigures {
+    Ok(WorkdayResults {
         name: plan.name.clone(),
         applications: plan.applications,
         phases,
@@ -132,16 +132,16 @@ pub async fn run(
 }
 
 /// Waits until every application is connected and has the correct lists. Returns how long that took.
-async fn wait_for_convergence(company: &Company) -> Option<Duration> {
-    let (begun, mut from) = (Instant::now(), 0);
-    while begun.elapsed() < CONVERGENCE_TIMEOUT {
+async fn wait_for_convergence(company: &SimulatedApplications) -> Option<Duration> {
+    let (started, mut from) = (Instant::now(), 0);
+    while started.elapsed() < CONVERGENCE_TIMEOUT {
         // Waiting for the applications sequentially is cheap. At the end, all are checked together.
-        match company.first_unconverged(from) {
-            None if from == 0 => return Some(begun.elapsed()),
+        match company.first_unconverged_application(from) {
+            None if from == 0 => return Some(started.elapsed()),
             None => from = 0,
             Some(wrong) => {
                 from = wrong;
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
     }
@@ -150,14 +150,14 @@ async fn wait_for_convergence(company: &Company) -> Option<Duration> {
 
 /// A phase that is being measured.
 struct PhaseMeasurement<'a> {
-    company: &'a Company,
+    company: &'a SimulatedApplications,
     pids: &'a [u32],
     before: Usage,
     begun: Instant,
 }
 
 impl<'a> PhaseMeasurement<'a> {
-    fn begin(company: &'a Company, pids: &'a [u32]) -> anyhow::Result<Self> {
+    fn begin(company: &'a SimulatedApplications, pids: &'a [u32]) -> anyhow::Result<Self> {
         Ok(Self {
             company,
             pids,
@@ -176,7 +176,7 @@ impl<'a> PhaseMeasurement<'a> {
             seconds: self.begun.elapsed().as_secs_f64(),
             right_after_s: right_after.map(|time| time.as_secs_f64()),
             lists: tally.lists,
-            delay_us: Latency::of(&tally.delays),
+            delay_us: Latency::from_histogram(&tally.delays),
             cpu_s: used.cpu.as_secs_f64(),
             rss_mib: used.rss_bytes as f64 / f64::from(1 << 20),
             refusals: tally.refusals,
@@ -186,7 +186,7 @@ impl<'a> PhaseMeasurement<'a> {
     }
 }
 
-impl CompanyFigures {
+impl WorkdayResults {
     /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
     #[must_use]
     pub fn is_ok(&self) -> bool {
@@ -196,7 +196,7 @@ impl CompanyFigures {
     }
 }
 
-impl fmt::Display for CompanyFigures {
+impl fmt::Display for WorkdayResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, {} applications", self.name, self.applications)?;
         for phase in &self.phases {

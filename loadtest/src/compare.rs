@@ -13,9 +13,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::figures::Figures;
+use crate::figures::RunResults;
 use crate::peers::{Peer, RunningServer};
-use crate::process::Scratch;
+use crate::process::ScratchDir;
 use crate::run::{Plan, Workload, run};
 
 /// A comparison, as described in the file.
@@ -72,7 +72,7 @@ fn default_keys() -> u32 {
 #[derive(Debug, Serialize)]
 pub struct Report {
     /// All runs in the order in which they took place.
-    pub runs: Vec<Figures>,
+    pub runs: Vec<RunResults>,
     /// One row for each combination of workload, number of connections and peer.
     pub rows: Vec<Row>,
 }
@@ -133,7 +133,7 @@ impl Comparison {
 
     /// Starts the peers, measures them alternately, and returns the report. `tell` receives a progress line after each
     /// run.
-    pub async fn run(&self, scratch: &Scratch, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
+    pub async fn run(&self, scratch: &ScratchDir, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {
             let started =
@@ -147,7 +147,7 @@ impl Comparison {
                 for connections in &self.connections {
                     for peer in &mut running {
                         let figures = run(self.plan(peer, *work, *connections, round)).await?;
-                        tell(&figures.line());
+                        tell(&figures.summary_line());
                         runs.push(figures);
                         peer.check_alive()?;
                     }
@@ -176,9 +176,9 @@ impl Comparison {
         }
     }
 
-    fn rows(&self, runs: &[Figures]) -> Vec<Row> {
+    fn rows(&self, runs: &[RunResults]) -> Vec<Row> {
         let mut rows = Vec::new();
-        let mut groups: BTreeMap<(&'static str, usize), BTreeMap<&str, Vec<&Figures>>> = BTreeMap::new();
+        let mut groups: BTreeMap<(&'static str, usize), BTreeMap<&str, Vec<&RunResults>>> = BTreeMap::new();
         for figures in runs {
             let group = groups.entry((figures.work, figures.connections)).or_default();
             group.entry(&figures.name).or_default().push(figures);
@@ -192,7 +192,7 @@ impl Comparison {
                 let Some(mine) = of_peers.get(peer.name.as_str()) else {
                     continue;
                 };
-                let cpu = |figures: &&Figures| figures.server_cpu_us_per_op.unwrap_or(0.0);
+                let cpu = |figures: &&RunResults| figures.server_cpu_us_per_op.unwrap_or(0.0);
                 let ratios = mine
                     .iter()
                     .zip(first.into_iter().flatten())

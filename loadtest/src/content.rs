@@ -27,13 +27,13 @@ impl SeededRng {
     }
 
     /// Returns a number below `bound`, or 0 if `bound` is 0.
-    pub fn below(&mut self, bound: usize) -> usize {
+    pub fn next_below(&mut self, bound: usize) -> usize {
         let bound = bound.max(1) as u64;
         usize::try_from(self.next_u64() % bound).unwrap_or(0)
     }
 
     /// Returns a number in `from..to`, or `from` if the range is empty.
-    pub fn between(&mut self, from: u64, to: u64) -> u64 {
+    pub fn next_in_range(&mut self, from: u64, to: u64) -> u64 {
         from + self.next_u64() % to.saturating_sub(from).max(1)
     }
 
@@ -44,7 +44,7 @@ impl SeededRng {
 
     /// Returns one of the given values, or `None` if there are none.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
-        let at = self.below(from.len());
+        let at = self.next_below(from.len());
         from.get(at)
     }
 }
@@ -70,14 +70,14 @@ impl ContentGenerator {
     pub fn new(seed: u64, size: usize) -> Self {
         let mut dice = SeededRng::new(seed);
         let pool = (0..POOL_BYTES + size)
-            .map(|_| ALPHABET[dice.below(ALPHABET.len())])
+            .map(|_| ALPHABET[dice.next_below(ALPHABET.len())])
             .collect();
         Self { seed, size, pool }
     }
 
     /// Appends the content for this key and version.
     pub fn write(&self, key: u32, version: u32, out: &mut Vec<u8>) {
-        let head = head(self.seed, key, version);
+        let head = content_header(self.seed, key, version);
         out.extend_from_slice(head.as_bytes());
         out.extend_from_slice(self.filler(key, version, head.len()));
     }
@@ -85,7 +85,7 @@ impl ContentGenerator {
     /// True if `body` is exactly the content for this key and version.
     #[must_use]
     pub fn matches(&self, key: u32, version: u32, body: &[u8]) -> bool {
-        let head = head(self.seed, key, version);
+        let head = content_header(self.seed, key, version);
         body.strip_prefix(head.as_bytes())
             .is_some_and(|rest| rest == self.filler(key, version, head.len()))
     }
@@ -97,7 +97,7 @@ impl ContentGenerator {
     }
 }
 
-fn head(seed: u64, key: u32, version: u32) -> String {
+fn content_header(seed: u64, key: u32, version: u32) -> String {
     format!("s{seed:x}-k{key}-v{version}-")
 }
 

@@ -32,30 +32,30 @@ impl CpuQuota {
     /// # Errors
     /// Fails if CPU cgroups are not available to this machine or user. The message says what is missing.
     pub fn new(cores: f64) -> anyhow::Result<CpuQuota> {
-        static NUMBER: AtomicU64 = AtomicU64::new(0);
+        static NEXT_CGROUP_NUMBER: AtomicU64 = AtomicU64::new(0);
         anyhow::ensure!(
             (0.1..=1_024.0).contains(&cores),
             "the CPU share must be from 0.1 to 1024 cores, got {cores}"
         );
         let own = fs::read_to_string("/proc/self/cgroup").context("cgroups are only available on Linux")?;
         let mounts = fs::read_to_string("/proc/self/mounts")?;
-        let parent = parent(&own, &mounts, |folder| {
-            fs::read_to_string(folder.join("cgroup.subtree_control")).unwrap_or_default()
+        let parent = find_cgroup_parent(&own, &mounts, |dir| {
+            fs::read_to_string(dir.join("cgroup.subtree_control")).unwrap_or_default()
         });
         let Some(parent) = parent else {
             bail!("--share requires the cgroup `cpu` controller, which is not available on this host");
         };
-        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
+        let number = NEXT_CGROUP_NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("rnacos-loadtest-{}-{number}", std::process::id());
-        let (CgroupParent::V1(folder) | CgroupParent::V2(folder)) = &parent;
+        let (CgroupParent::V1(dir) | CgroupParent::V2(dir)) = &parent;
         let share = CpuQuota {
-            folder: folder.join(name),
+            folder: dir.join(name),
         };
         fs::create_dir(&share.folder).with_context(|| {
             format!(
                 "failed to create a cgroup in {}, which --share requires: run as root, or in a delegated cgroup \
                  (systemd-run --user --scope -p Delegate=yes)",
-                folder.display()
+                dir.display()
             )
         })?;
         #[expect(
@@ -106,7 +106,11 @@ impl Drop for CpuQuota {
 
 /// Finds the directory for new cgroups. `own` and `mounts` are the contents of `/proc/self/cgroup` and
 /// `/proc/self/mounts`; `controllers` returns the controllers that a v2 directory enables for its children.
-fn parent(own: &str, mounts: &str, controllers: impl Fn(&Path) -> String) -> Option<CgroupParent> {
+fn find_cgroup_parent(
+    own: &str,
+    mounts: &str,
+    controllers: impl Fn(&Path) -> String,
+) -> Option<CgroupParent> {
     let mount = |kind: &str, option: &str| {
         mounts.lines().find_map(|line| {
             let fields: Vec<&str> = line.split(' ').collect();
@@ -131,9 +135,9 @@ fn parent(own: &str, mounts: &str, controllers: impl Fn(&Path) -> String) -> Opt
     // A cgroup with processes cannot enable controllers for its children, so the new one is usually a sibling.
     let own = root.join(own);
     own.ancestors()
-        .take_while(|folder| folder.starts_with(&root))
-        .find(|folder| controllers(folder).split_whitespace().any(|name| name == "cpu"))
-        .map(|folder| CgroupParent::V2(folder.to_owned()))
+        .take_while(|dir| dir.starts_with(&root))
+        .find(|dir| controllers(dir).split_whitespace().any(|name| name == "cpu"))
+        .map(|dir| CgroupParent::V2(dir.to_owned()))
 }
 
 #[cfg(test)]
@@ -145,21 +149,21 @@ mod tests {
         let old = "tmpfs /sys/fs/cgroup tmpfs rw 0 0\n\
                    cgroup /sys/fs/cgroup/cpu,cpuacct cgroup rw,relatime,cpu,cpuacct 0 0\n\
                    cgroup2 /sys/fs/cgroup/unified cgroup2 rw 0 0\n";
-        let found = parent("4:memory:/a\n1:cpu,cpuacct:/b\n0::/\n", old, |_| String::new());
+        let found = find_cgroup_parent("4:memory:/a\n1:cpu,cpuacct:/b\n0::/\n", old, |_| String::new());
         assert_eq!(
             found,
             Some(CgroupParent::V1("/sys/fs/cgroup/cpu,cpuacct/b".into()))
         );
 
         let new = "cgroup2 /sys/fs/cgroup cgroup2 rw 0 0\n";
-        let controllers = |folder: &Path| match folder.ends_with("user.slice") {
+        let controllers = |dir: &Path| match dir.ends_with("user.slice") {
             true => "cpu memory pids".to_owned(),
             false => "memory".to_owned(),
         };
-        let found = parent("0::/user.slice/session-1.scope\n", new, controllers);
+        let found = find_cgroup_parent("0::/user.slice/session-1.scope\n", new, controllers);
         assert_eq!(found, Some(CgroupParent::V2("/sys/fs/cgroup/user.slice".into())));
-        let found = parent("0::/system.slice/x.service\n", new, controllers);
+        let found = find_cgroup_parent("0::/system.slice/x.service\n", new, controllers);
         assert_eq!(found, None, "no group above passes on the controller");
-        assert_eq!(parent("", "", controllers), None);
+        assert_eq!(find_cgroup_parent("", "", controllers), None);
     }
 }

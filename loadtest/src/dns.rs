@@ -22,7 +22,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of connections that register the instances.
 const CONNECTIONS: usize = 16;
 /// A prime stride that visits all services in an order unrelated to the server's memory layout.
-const STEP: usize = 1_000_003;
+const SERVICE_STRIDE: usize = 1_000_003;
 /// Receive buffer size, sufficient for any response in this test.
 const RESPONSE_BYTES_MAX: usize = 512;
 
@@ -41,7 +41,11 @@ pub async fn echo(port: u16) -> anyhow::Result<()> {
 
 /// Registers services with `each` instances on the node with this HTTP address. They stay registered while the returned
 /// connections are open.
-pub async fn fill(address: SocketAddr, services: usize, each: usize) -> anyhow::Result<Vec<Sdk>> {
+pub async fn register_services(
+    address: SocketAddr,
+    services: usize,
+    each: usize,
+) -> anyhow::Result<Vec<Sdk>> {
     let filling = (0..CONNECTIONS).map(async |connection| {
         let mut sdk = Sdk::open(grpc_address(address), ignore_pushes()).await?;
         for service in (connection..services).step_by(CONNECTIONS) {
@@ -99,19 +103,19 @@ impl DnsLoadClient {
 
     /// CPU time of the server so far.
     pub fn cpu(&self) -> anyhow::Result<Duration> {
-        Ok(procfs::threads(self.pid)?.into_values().sum())
+        Ok(procfs::cpu_by_thread_name(self.pid)?.into_values().sum())
     }
 
     /// Sends about `count` queries, `burst` at a time. Fails if a response is wrong or missing. This call blocks.
     pub fn measure(&mut self, count: usize, burst: usize) -> anyhow::Result<DnsMeasurement> {
         let mut answers = vec![([0; RESPONSE_BYTES_MAX], 0); burst];
         let (mut latency_us, mut asked) = (Histogram::new(3)?, Vec::new());
-        let (bursts, before, began) = (count.div_ceil(burst), self.cpu()?, Instant::now());
+        let (bursts, before, started) = (count.div_ceil(burst), self.cpu()?, Instant::now());
         for _ in 0..bursts {
             asked.clear();
             let sent = Instant::now();
             for _ in 0..burst {
-                self.last = (self.last + STEP) % self.questions.len();
+                self.last = (self.last + SERVICE_STRIDE) % self.questions.len();
                 self.socket.send(&self.questions[self.last])?;
                 asked.push(self.last);
             }
@@ -126,7 +130,7 @@ impl DnsLoadClient {
         Ok(DnsMeasurement {
             questions: bursts * burst,
             cpu: self.cpu()?.saturating_sub(before),
-            elapsed: began.elapsed(),
+            elapsed: started.elapsed(),
             latency_us,
         })
     }

@@ -10,17 +10,17 @@ use hdrhistogram::Histogram;
 use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
 use loadtest::grpc::Sdk;
 use loadtest::ports;
-use loadtest::process::{Child, Program, Scratch};
+use loadtest::process::{Child, Program, ScratchDir};
 use tokio::time::sleep;
 
 use crate::{print_line, single_node, start_and_wait};
 
 /// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
-const IDLE: Duration = Duration::from_secs(10);
+const IDLE_MEASUREMENT_DURATION: Duration = Duration::from_secs(10);
 /// Maximum time until a server starts to respond.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
+fn positive_range_parser(most: u64) -> RangedU64ValueParser<usize> {
     RangedU64ValueParser::new().range(1..=most)
 }
 
@@ -30,20 +30,20 @@ pub(super) struct DnsArguments {
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
     /// Number of services per node; one node per value.
-    #[arg(long, value_delimiter = ',', default_values_t = [1_000, 100_000], value_parser = from_1_to(1_000_000))]
+    #[arg(long, value_delimiter = ',', default_values_t = [1_000, 100_000], value_parser = positive_range_parser(1_000_000))]
     services: Vec<usize>,
     /// Number of instances per service. With more than 7, the server would rate-limit responses to this single client
     /// address.
-    #[arg(long, default_value_t = 3, value_parser = from_1_to(7))]
+    #[arg(long, default_value_t = 3, value_parser = positive_range_parser(7))]
     instances: usize,
     /// Number of queries per burst; one run per value.
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 32], value_parser = from_1_to(128))]
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 32], value_parser = positive_range_parser(128))]
     burst: Vec<usize>,
     /// Number of queries per measurement.
-    #[arg(long, default_value_t = 20_000, value_parser = from_1_to(100_000_000))]
+    #[arg(long, default_value_t = 20_000, value_parser = positive_range_parser(100_000_000))]
     questions: usize,
     /// Number of measurements for the echo server and each node. The median is reported.
-    #[arg(long, default_value_t = 15, value_parser = from_1_to(1_000))]
+    #[arg(long, default_value_t = 15, value_parser = positive_range_parser(1_000))]
     turns: usize,
 }
 
@@ -62,11 +62,11 @@ struct MeasuredServer {
     idle: f64,
     _clients: Vec<Sdk>,
     server: Child,
-    _scratch: Scratch,
+    _scratch: ScratchDir,
 }
 
 pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
-    let mut ports = ports::pairs(1 + 2 * arguments.services.len())?.into_iter();
+    let mut ports = ports::free_port_pairs(1 + 2 * arguments.services.len())?.into_iter();
     let mut port = || ports.next().context("a port");
     let mut sides = vec![start_echo(port()?).await?];
     for services in &arguments.services {
@@ -74,9 +74,13 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
     }
     let before = sides.iter().map(|side| side.asker.cpu());
     let before: Vec<Duration> = before.collect::<anyhow::Result<_>>()?;
-    sleep(IDLE).await;
+    sleep(IDLE_MEASUREMENT_DURATION).await;
     for (side, before) in sides.iter_mut().zip(before) {
-        side.idle = side.asker.cpu()?.saturating_sub(before).div_duration_f64(IDLE);
+        side.idle = side
+            .asker
+            .cpu()?
+            .saturating_sub(before)
+            .div_duration_f64(IDLE_MEASUREMENT_DURATION);
     }
     for burst in &arguments.burst {
         print_line(&format!("bursts of {burst}:"))?;
@@ -86,7 +90,7 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
 }
 
 async fn start_echo(port: u16) -> anyhow::Result<MeasuredServer> {
-    let scratch = Scratch::new(None, "loadtest-echo")?;
+    let scratch = ScratchDir::new(None, "loadtest-echo")?;
     let program = Program {
         path: std::env::current_exe()?,
         arguments: ["echo", "--port", &port.to_string()].map(Into::into).into(),
@@ -113,14 +117,14 @@ async fn start_node(
     port: u16,
     dns_port: u16,
 ) -> anyhow::Result<MeasuredServer> {
-    let scratch = Scratch::new(None, "loadtest-dns")?;
+    let scratch = ScratchDir::new(None, "loadtest-dns")?;
     let mut program = single_node(&arguments.server, port, &scratch)?;
     program
         .environment
         .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
     let address = format!("127.0.0.1:{port}");
     let server = start_and_wait(&program, &address).await?;
-    let clients = dns::fill(address.parse()?, services, arguments.instances).await?;
+    let clients = dns::register_services(address.parse()?, services, arguments.instances).await?;
     let mut asker = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
     wait_until_ready(&mut asker).await?;
     let first = asker.measure(services, 32)?;

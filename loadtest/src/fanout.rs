@@ -1,4 +1,4 @@
-//! Measures notification fan-out: the time from each of a series of changes until each client is notified. A `Subject`
+//! Measures notification fan-out: the time from each of a series of changes until each client is notified. A `FanoutTarget`
 //! is a config to which the clients listen (`config`), or a service to which they subscribe
 //! ([`crate::naming::fanout`]).
 //!
@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{OnPush, Sdk};
+use crate::grpc::{PushHandler, Sdk};
 use crate::procfs;
 use crate::sessions::open_many;
 
@@ -43,7 +43,7 @@ pub struct FanoutPlan {
 
 /// Results of a fan-out run. Times are measured from when a change is sent.
 #[derive(Debug, Clone, Serialize)]
-pub struct FanoutFigures {
+pub struct FanoutResults {
     /// Name of the server.
     pub name: String,
     /// Number of listening connections.
@@ -72,7 +72,7 @@ pub struct FanoutFigures {
 pub(crate) type PushMatcher = Arc<dyn Fn(&Payload, u32) -> bool + Send + Sync>;
 
 /// A config or service whose changes are pushed to clients.
-pub(crate) trait Subject {
+pub(crate) trait FanoutTarget {
     /// Pause before and after each change.
     const PAUSE: Duration;
 
@@ -100,7 +100,7 @@ struct PushTracker {
 
 /// The last change of which a client was notified, and when, in microseconds since the epoch of the shared state.
 #[derive(Default)]
-struct Slot {
+struct LastNotification {
     round: AtomicU32,
     at_us: AtomicU64,
 }
@@ -122,7 +122,7 @@ impl PushTracker {
         u64::try_from(self.epoch.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn record_push(&self, slot: &Slot, push: &Payload) {
+    fn record_push(&self, slot: &LastNotification, push: &Payload) {
         // The time is taken first, so that it does not include reading the push.
         let now_us = self.now_us();
         let round = self.round.load(Ordering::Acquire);
@@ -141,14 +141,15 @@ impl PushTracker {
 }
 
 /// Performs the measurement with servers that are already running.
-pub(crate) async fn measure<S: Subject>(
+pub(crate) async fn measure<S: FanoutTarget>(
     plan: &FanoutPlan,
     http: &[SocketAddr],
     mut subject: S,
-) -> anyhow::Result<FanoutFigures> {
+) -> anyhow::Result<FanoutResults> {
     let board = Arc::new(PushTracker::new(subject.push_matcher(), plan.clients));
     let before = rss(plan)?;
-    let slots: Arc<Vec<Slot>> = Arc::new((0..plan.clients).map(|_| Slot::default()).collect());
+    let slots: Arc<Vec<LastNotification>> =
+        Arc::new((0..plan.clients).map(|_| LastNotification::default()).collect());
     // These are kept until the end, since a closed connection is no longer notified.
     let _clients = connect_clients(plan, http, &subject, &board, &slots).await?;
     let held = rss(plan)?;
@@ -170,16 +171,16 @@ pub(crate) async fn measure<S: Subject>(
     let per = |amount: f64, count: u64| (!plan.pids.is_empty()).then_some(amount / count.max(1) as f64);
     #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
     let grown_kib = held.saturating_sub(before) as f64 / 1024.0;
-    Ok(FanoutFigures {
+    Ok(FanoutResults {
         name: plan.name.clone(),
         clients: plan.clients,
         publishes: plan.publishes,
         told,
         missing: collected.missing,
         repeated: board.repeated.load(Ordering::Relaxed),
-        publish_us: Latency::of(&collected.changed),
-        told_us: Latency::of(&collected.told),
-        last_us: Latency::of(&collected.last),
+        publish_us: Latency::from_histogram(&collected.changed),
+        told_us: Latency::from_histogram(&collected.told),
+        last_us: Latency::from_histogram(&collected.last),
         server_cpu_us_per_push: per(cpu.as_secs_f64() * 1e6, told),
         server_kib_per_client: per(grown_kib, plan.clients as u64),
     })
@@ -189,14 +190,14 @@ fn rss(plan: &FanoutPlan) -> anyhow::Result<u64> {
     Ok(procfs::usage(&plan.pids)?.rss_bytes)
 }
 
-async fn connect_clients<S: Subject>(
+async fn connect_clients<S: FanoutTarget>(
     plan: &FanoutPlan,
     http: &[SocketAddr],
     subject: &S,
     board: &Arc<PushTracker>,
-    slots: &Arc<Vec<Slot>>,
+    slots: &Arc<Vec<LastNotification>>,
 ) -> anyhow::Result<Vec<Sdk>> {
-    let on_push = |number: usize| -> OnPush {
+    let on_push = |number: usize| -> PushHandler {
         let (board, slots) = (Arc::clone(board), Arc::clone(slots));
         Arc::new(move |push: &Payload| {
             if let Some(slot) = slots.get(number) {
@@ -230,10 +231,10 @@ impl FanoutSamples {
     }
 
     /// Applies one change, waits until all clients are notified, and pauses.
-    async fn change<S: Subject>(
+    async fn change<S: FanoutTarget>(
         &mut self,
         board: &PushTracker,
-        slots: &[Slot],
+        slots: &[LastNotification],
         subject: &mut S,
         number: u32,
     ) -> anyhow::Result<()> {
@@ -261,7 +262,7 @@ impl FanoutSamples {
     }
 }
 
-impl fmt::Display for FanoutFigures {
+impl fmt::Display for FanoutResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -299,7 +300,7 @@ mod tests {
             2,
         );
         board.round.store(1, Ordering::Relaxed);
-        let slot = Slot::default();
+        let slot = LastNotification::default();
         let counts = || {
             (
                 board.told.load(Ordering::Relaxed),

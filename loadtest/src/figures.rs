@@ -41,7 +41,7 @@ pub struct Latency {
 impl Latency {
     /// Reads the quantiles of a histogram; all are 0 if it is empty.
     #[must_use]
-    pub fn of(histogram: &Histogram<u64>) -> Self {
+    pub fn from_histogram(histogram: &Histogram<u64>) -> Self {
         let at = |quantile| histogram.value_at_quantile(quantile);
         Self {
             p50: at(0.5),
@@ -89,7 +89,7 @@ impl Errors {
 
 /// Results of one run. They cover the measured part after the warm-up.
 #[derive(Debug, Clone, Serialize)]
-pub struct Figures {
+pub struct RunResults {
     /// Name of the server, or its address if it has none.
     pub name: String,
     /// Name of the workload, as returned by `Workload::name`.
@@ -136,7 +136,7 @@ pub struct ResourceUsage {
     pub syncs: Option<f64>,
 }
 
-impl Figures {
+impl RunResults {
     /// Computes the results per operation.
     pub fn compute_per_operation(&mut self, spent: ResourceUsage) {
         #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
@@ -159,7 +159,7 @@ impl Figures {
 
     /// Renders the results as one line of text.
     #[must_use]
-    pub fn line(&self) -> String {
+    pub fn summary_line(&self) -> String {
         let optional = |value: Option<f64>, unit: &str| {
             value.map_or_else(String::new, |value| format!("  {value:.1} {unit}"))
         };

@@ -59,7 +59,7 @@ pub struct FleetPlan {
 
 /// Results for one account type.
 #[derive(Debug, Clone, Serialize)]
-pub struct FleetFigures {
+pub struct FleetResults {
     /// Name of the account type.
     pub kind: String,
     /// Number of applications that log in simultaneously.
@@ -72,7 +72,7 @@ pub struct FleetFigures {
     pub reads_us: Latency,
 }
 
-impl fmt::Display for FleetFigures {
+impl fmt::Display for FleetResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -93,7 +93,7 @@ impl fmt::Display for FleetFigures {
 ///
 /// # Errors
 /// Fails if an application does not get its config, or a read fails.
-pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
+pub async fn run_login_storms(plan: &FleetPlan) -> anyhow::Result<Vec<FleetResults>> {
     raise_open_file_limit(2 * plan.clients as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let admin = login(plan.address, "nacos", &plan.password).await?;
     publish(plan.address, &admin).await?;
@@ -116,12 +116,12 @@ pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
     let found = plan.accounts.iter().zip(found).map(|(kind, (reads, mut times))| {
         times.sort_unstable();
         let median = times.get(times.len() / 2).copied().unwrap_or_default();
-        FleetFigures {
+        FleetResults {
             kind: kind.kind.clone(),
             clients: plan.clients,
             rounds: times.len(),
             all_ms: u64::try_from(median.as_millis()).unwrap_or(u64::MAX),
-            reads_us: Latency::of(&reads),
+            reads_us: Latency::from_histogram(&reads),
         }
     });
     Ok(found.collect())

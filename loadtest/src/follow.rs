@@ -20,7 +20,7 @@ pub use self::sides::Server;
 use crate::content::SeededRng;
 use crate::grpc::{Sdk, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
-use crate::process::Scratch;
+use crate::process::ScratchDir;
 use crate::procfs;
 use crate::stored::join_all;
 
@@ -29,7 +29,7 @@ const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);
 /// Timeout for a change to propagate. Exceeding it fails the run.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval at which the propagation of a change is checked.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of connections that fill a server.
 const FILL_CONNECTIONS: usize = 32;
 /// Reserved number of the instance that is repeatedly registered and removed.
@@ -37,7 +37,7 @@ const PROBE_INSTANCE: u32 = 1 << 23;
 
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
-pub struct FollowPlan {
+pub struct RegistrySyncPlan {
     /// Path to the rnacos binary.
     pub server: PathBuf,
     /// The remote server to sync with.
@@ -69,7 +69,7 @@ pub struct PropagationDelay {
 
 /// Resource usage of a server.
 #[derive(Debug, Clone, Serialize)]
-pub struct Costs {
+pub struct ServerCosts {
     /// Name of the server.
     pub server: String,
     /// CPU time of the initial sync, in seconds.
@@ -84,7 +84,7 @@ pub struct Costs {
 
 /// Results of a sync measurement.
 #[derive(Debug, Clone, Serialize)]
-pub struct SyncFigures {
+pub struct SyncResults {
     /// Number of configs.
     pub configs: u32,
     /// Number of services.
@@ -98,10 +98,10 @@ pub struct SyncFigures {
     /// Number of instances that either side did not list at the end.
     pub missing: u64,
     /// Resource usage of the local server, then of the remote one.
-    pub costs: Vec<Costs>,
+    pub costs: Vec<ServerCosts>,
 }
 
-impl fmt::Display for SyncFigures {
+impl fmt::Display for SyncResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -130,10 +130,10 @@ impl fmt::Display for SyncFigures {
     }
 }
 
-impl SyncFigures {
+impl SyncResults {
     /// Returns true if the initial sync and all changes completed within these times.
     #[must_use]
-    pub fn is_within(&self, copy: Duration, change: Duration) -> bool {
+    pub fn meets_time_limits(&self, copy: Duration, change: Duration) -> bool {
         let longest = self.arrivals.iter().map(|arrival| arrival.longest_ms).max();
         self.missing == 0
             && self.copy_seconds <= copy.as_secs_f64()
@@ -142,7 +142,7 @@ impl SyncFigures {
 }
 
 /// Starts and fills both servers, starts the sync from the remote server, and measures it.
-pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
+pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
     let copies = (plan.services / 2 * plan.instances) as usize;
     // The local server delays removals by 30 s if they affect more than a tenth of all synced instances within a
     // minute.
@@ -152,7 +152,7 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
         plan.changes,
         plan.changes * 10
     );
-    let scratch = Scratch::new(None, "loadtest-follow")?;
+    let scratch = ScratchDir::new(None, "loadtest-follow")?;
     let ours = Server {
         path: plan.server.clone(),
         is_r_nacos: false,
@@ -172,11 +172,11 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
         .iter()
         .map(|pids| procfs::usage(pids))
         .collect::<Result<Vec<_>, _>>()?;
-    let mut console = RegistryClient::of(here_at);
-    let begun = Instant::now();
-    console.follow(there_at).await?;
+    let mut console = RegistryClient::new(here_at);
+    let started = Instant::now();
+    console.start_sync(there_at).await?;
     wait_for_initial_sync(plan, &mut console).await?;
-    let copy_seconds = begun.elapsed().as_secs_f64();
+    let copy_seconds = started.elapsed().as_secs_f64();
     let copied = pids
         .iter()
         .map(|pids| procfs::usage(pids))
@@ -194,7 +194,7 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
     {
         let now = procfs::usage(&pids[number])?;
         let rest = now.since(resting[number]).cpu.as_secs_f64() / plan.rest.as_secs_f64().max(1e-3);
-        costs.push(Costs {
+        costs.push(ServerCosts {
             server: name,
             copy_cpu_seconds: copied[number].since(before[number]).cpu.as_secs_f64(),
             before_mib: before[number].rss_bytes >> 20,
@@ -204,7 +204,7 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<SyncFigures> {
     }
     let missing =
         count_missing_instances(plan, here_at).await? + count_missing_instances(plan, there_at).await?;
-    Ok(SyncFigures {
+    Ok(SyncResults {
         configs: plan.configs,
         services: plan.services,
         instances: plan.instances,
@@ -224,13 +224,13 @@ fn service(number: u32) -> String {
 }
 
 /// Returns the number of an instance, from which its address is derived.
-fn instance(service: u32, number: u32, plan: &FollowPlan) -> u32 {
+fn instance(service: u32, number: u32, plan: &RegistrySyncPlan) -> u32 {
     service * plan.instances + number
 }
 
-async fn fill_configs(plan: &FollowPlan, at: SocketAddr) -> anyhow::Result<()> {
+async fn fill_configs(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<()> {
     let fillers = (0..FILL_CONNECTIONS).map(|filler| async move {
-        let (mut asker, mut dice) = (RegistryClient::of(at), SeededRng::new(filler as u64));
+        let (mut asker, mut dice) = (RegistryClient::new(at), SeededRng::new(filler as u64));
         for number in (0..plan.configs).skip(filler).step_by(FILL_CONNECTIONS) {
             let mut content = String::with_capacity(plan.size + 16);
             while content.len() < plan.size {
@@ -248,7 +248,7 @@ async fn fill_configs(plan: &FollowPlan, at: SocketAddr) -> anyhow::Result<()> {
 async fn register_all(
     at: SocketAddr,
     services: std::ops::Range<u32>,
-    plan: &FollowPlan,
+    plan: &RegistrySyncPlan,
 ) -> anyhow::Result<Vec<Sdk>> {
     let owners = (0..plan.instances).map(|number| {
         let services = services.clone();
@@ -264,10 +264,10 @@ async fn register_all(
     join_all(owners).await
 }
 
-async fn wait_for_initial_sync(plan: &FollowPlan, console: &mut RegistryClient) -> anyhow::Result<()> {
+async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryClient) -> anyhow::Result<()> {
     let half = u64::from(plan.services / 2 * plan.instances);
     let rest = u64::from(plan.services * plan.instances) - half;
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         let status = console.status().await?;
         let count = |name: &str| status.get(name).and_then(Value::as_u64).unwrap_or_default();
@@ -278,7 +278,7 @@ async fn wait_for_initial_sync(plan: &FollowPlan, console: &mut RegistryClient) 
         if has_all {
             return Ok(());
         }
-        let is_late = begun.elapsed() > INITIAL_SYNC_TIMEOUT;
+        let is_late = started.elapsed() > INITIAL_SYNC_TIMEOUT;
         anyhow::ensure!(!is_late, "the initial sync did not complete in time: {status}");
         sleep(Duration::from_millis(500)).await;
     }
@@ -286,7 +286,7 @@ async fn wait_for_initial_sync(plan: &FollowPlan, console: &mut RegistryClient) 
 
 /// Changes configs and instances on each side, and measures the time until the other side has each change.
 async fn measure_propagation(
-    plan: &FollowPlan,
+    plan: &RegistrySyncPlan,
     here: SocketAddr,
     there: SocketAddr,
 ) -> anyhow::Result<Vec<PropagationDelay>> {
@@ -299,7 +299,7 @@ async fn measure_propagation(
             contents
                 .push(config_propagation_time(from, to, &key, &format!("changed {side} {change}")).await?);
             created.push(config_propagation_time(from, to, &format!("{key}.new.{side}"), "created").await?);
-            let mut reader = RegistryClient::of(to);
+            let mut reader = RegistryClient::new(to);
 
             let name = service(change as u32 % plan.services.max(1));
             let mut guest = Sdk::open(grpc_address(from), ignore_pushes()).await?;
@@ -319,7 +319,7 @@ async fn measure_propagation(
                 anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&PROBE_INSTANCE)))
             };
             // r-nacos can take 18 s to notice that a client has disconnected.
-            time_until_visible(&mut RegistryClient::of(from), &has_forgotten)
+            time_until_visible(&mut RegistryClient::new(from), &has_forgotten)
                 .await
                 .context(name.clone())?;
             goings.push(
@@ -334,7 +334,7 @@ async fn measure_propagation(
             ("an instance registered", comings),
             ("an instance deregistered", goings),
         ] {
-            found.extend(PropagationDelay::of(format!("{what} {side}"), times));
+            found.extend(PropagationDelay::from_samples(format!("{what} {side}"), times));
         }
     }
     Ok(found)
@@ -347,15 +347,15 @@ async fn config_propagation_time(
     key: &str,
     content: &str,
 ) -> anyhow::Result<Duration> {
-    RegistryClient::of(from).publish(key, content).await?;
+    RegistryClient::new(from).publish(key, content).await?;
     let has_it =
         async |reader: &mut RegistryClient| anyhow::Ok(reader.config(key).await?.as_deref() == Some(content));
-    let arrived = time_until_visible(&mut RegistryClient::of(to), has_it).await;
+    let arrived = time_until_visible(&mut RegistryClient::new(to), has_it).await;
     arrived.with_context(|| key.to_owned())
 }
 
 impl PropagationDelay {
-    fn of(what: String, mut times: Vec<Duration>) -> Option<PropagationDelay> {
+    fn from_samples(what: String, mut times: Vec<Duration>) -> Option<PropagationDelay> {
         times.sort_unstable();
         let ms = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Some(PropagationDelay {
@@ -371,21 +371,21 @@ async fn time_until_visible(
     reader: &mut RegistryClient,
     mut is_there: impl AsyncFnMut(&mut RegistryClient) -> anyhow::Result<bool>,
 ) -> anyhow::Result<Duration> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let wait = async {
         while !is_there(&mut *reader).await? {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
-        anyhow::Ok(begun.elapsed())
+        anyhow::Ok(started.elapsed())
     };
     let waited = timeout(PROPAGATION_TIMEOUT, wait).await;
     waited.context("timed out waiting for the change to be synced")?
 }
 
 /// Number of instances that a side does not list.
-async fn count_missing_instances(plan: &FollowPlan, at: SocketAddr) -> anyhow::Result<u64> {
+async fn count_missing_instances(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<u64> {
     let readers = (0..FILL_CONNECTIONS).map(|reader| async move {
-        let (mut asker, mut missing) = (RegistryClient::of(at), 0);
+        let (mut asker, mut missing) = (RegistryClient::new(at), 0);
         for number in (0..plan.services).skip(reader).step_by(FILL_CONNECTIONS) {
             let listed = asker.instances(&service(number)).await?.unwrap_or_default();
             let wanted = (0..plan.instances).map(|one| instance(number, one, plan));

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::follow::migration::{self, MigrationPlan};
-use loadtest::follow::{self, FollowPlan, Server};
+use loadtest::follow::{self, RegistrySyncPlan, Server};
 
 use crate::print_line;
 
 #[derive(Debug, Args)]
-pub(crate) struct FollowArguments {
+pub(crate) struct SyncArguments {
     /// Path to the rnacos binary.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
@@ -41,7 +41,7 @@ pub(crate) struct FollowArguments {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct MovingArguments {
+pub(crate) struct MigrationArguments {
     /// Path to the rnacos binary.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
@@ -62,12 +62,12 @@ pub(crate) struct MovingArguments {
     json: bool,
 }
 
-pub(crate) async fn run(arguments: FollowArguments) -> anyhow::Result<()> {
+pub(crate) async fn run(arguments: SyncArguments) -> anyhow::Result<()> {
     let followed = Server {
         is_r_nacos: arguments.r_nacos.is_some(),
         path: arguments.r_nacos.unwrap_or_else(|| arguments.server.clone()),
     };
-    let figures = follow::run(&FollowPlan {
+    let figures = follow::run(&RegistrySyncPlan {
         server: arguments.server,
         followed,
         configs: arguments.configs,
@@ -83,7 +83,7 @@ pub(crate) async fn run(arguments: FollowArguments) -> anyhow::Result<()> {
     } else {
         figures.to_string()
     })?;
-    let is_within = figures.is_within(Duration::from_secs(600), Duration::from_secs(2));
+    let is_within = figures.meets_time_limits(Duration::from_secs(600), Duration::from_secs(2));
     anyhow::ensure!(
         is_within,
         "the initial sync took more than 10 minutes, a change took more than 2 s, or instances are missing"
@@ -91,7 +91,7 @@ pub(crate) async fn run(arguments: FollowArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) async fn run_migration(arguments: MovingArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_migration(arguments: MigrationArguments) -> anyhow::Result<()> {
     let found = migration::run(&MigrationPlan {
         server: arguments.server,
         r_nacos: arguments.r_nacos,

@@ -19,7 +19,7 @@ use crate::run::{Plan, resolve};
 use crate::stored::{publish_all, read_back};
 
 /// Interval at which memory and disk usage are sampled while the node is idle.
-const SAMPLE: Duration = Duration::from_secs(1);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Results for a filled node.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -63,9 +63,9 @@ pub struct StartupFigures {
     pub unreadable: u64,
 }
 
-/// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `folder` are its processes and data
+/// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `dir` are its processes and data
 /// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
-pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Result<Footprint> {
+pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
     let addresses = resolve(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;
@@ -76,11 +76,11 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
     let mut disk_peak = 0;
     let settled_at = Instant::now() + settle;
     while Instant::now() < settled_at {
-        disk_peak = disk_peak.max(disk_bytes(folder)?);
-        sleep(SAMPLE.min(settled_at - Instant::now())).await;
+        disk_peak = disk_peak.max(disk_bytes(dir)?);
+        sleep(SAMPLE_INTERVAL.min(settled_at - Instant::now())).await;
     }
     let usage = procfs::usage(&plan.pids)?;
-    let disk = disk_bytes(folder)?;
+    let disk = disk_bytes(dir)?;
     Ok(Footprint {
         configs: plan.keys,
         content_bytes: plan.size,
@@ -91,7 +91,7 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
         rss_peak_mib: mib(usage.rss_peak_bytes),
         disk_mib: mib(disk),
         disk_peak_mib: mib(disk_peak.max(disk)),
-        unreadable: unreadable(plan, &contents).await?,
+        unreadable: count_unreadable_configs(plan, &contents).await?,
         empty: None,
         again: None,
     })
@@ -100,25 +100,25 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
 /// Measures a server that took `seconds` from its start to its first response.
 pub async fn measure_start(
     plan: &Plan,
-    folder: &Path,
+    dir: &Path,
     seconds: f64,
     filled: bool,
 ) -> anyhow::Result<StartupFigures> {
     let mut start = StartupFigures {
         seconds,
         rss_mib: mib(procfs::usage(&plan.pids)?.rss_bytes),
-        disk_mib: mib(disk_bytes(folder)?),
+        disk_mib: mib(disk_bytes(dir)?),
         unreadable: 0,
     };
     if filled {
         let contents = ContentGenerator::new(plan.seed, plan.size);
-        start.unreadable = unreadable(plan, &contents).await?;
+        start.unreadable = count_unreadable_configs(plan, &contents).await?;
     }
     Ok(start)
 }
 
 /// Number of configs that are not returned as published.
-async fn unreadable(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
+async fn count_unreadable_configs(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
     let errors = read_back(plan, &resolve(&plan.addresses)?, contents, &published).await?;
     Ok(errors.lost)
@@ -133,7 +133,7 @@ impl Footprint {
 
     /// Renders the results as several lines of text.
     #[must_use]
-    pub fn text(&self) -> String {
+    pub fn format_report(&self) -> String {
         let mut text = format!(
             "{} configs of {} B in {:.0} s, {:.1} µs CPU/write\n\
              {:.0} s later: {:.0} MiB RSS (peak {:.0}), {:.0} MiB on disk (peak {:.0}), {} not readable",
@@ -159,10 +159,10 @@ impl Footprint {
     }
 }
 
-/// Disk usage of all files under `folder`, in bytes, excluding the holes of sparse files.
-pub fn disk_bytes(folder: &Path) -> io::Result<u64> {
+/// Disk usage of all files under `dir`, in bytes, excluding the holes of sparse files.
+pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
     let mut sum = 0;
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(dir)? {
         let entry = entry?;
         // The server may delete files at the same time.
         sum += match entry.metadata() {
@@ -190,11 +190,11 @@ fn mib(bytes: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::process::Scratch;
+    use crate::process::ScratchDir;
 
     #[test]
     fn disk_usage_counts_blocks_but_not_holes() {
-        let scratch = Scratch::new(None, "loadtest-footprint").expect("scratch");
+        let scratch = ScratchDir::new(None, "loadtest-footprint").expect("scratch");
         fs::create_dir(scratch.path().join("in")).expect("a folder");
         fs::write(scratch.path().join("in/full"), vec![7; 256 << 10]).expect("a file");
         let sparse = fs::File::create(scratch.path().join("sparse")).expect("a file");

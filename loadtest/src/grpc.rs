@@ -40,14 +40,14 @@ const WINDOW_BYTES: u32 = 1 << 20;
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval at which a client checks whether it is registered.
-const REGISTER_POLL: Duration = Duration::from_millis(5);
+const REGISTER_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Handler that is called with every push before it is acknowledged. It must not block.
-pub type OnPush = Arc<dyn Fn(&Payload) + Send + Sync>;
+pub type PushHandler = Arc<dyn Fn(&Payload) + Send + Sync>;
 
 /// Returns a handler that ignores pushes. They are still acknowledged.
 #[must_use]
-pub fn ignore_pushes() -> OnPush {
+pub fn ignore_pushes() -> PushHandler {
     Arc::new(|_| {})
 }
 
@@ -167,45 +167,53 @@ pub fn grpc_address(http: SocketAddr) -> SocketAddr {
 impl Sdk {
     /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so the
     /// caller must set an overall timeout.
-    pub async fn open(address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
-        Self::open_as(ClientOptions::PLAIN, address, on_push).await
+    pub async fn open(address: SocketAddr, on_push: PushHandler) -> Result<Self, CallError> {
+        Self::open_with_options(ClientOptions::PLAIN, address, on_push).await
     }
 
     /// Like [`Sdk::open`], with other client options.
-    pub async fn open_as(
+    pub async fn open_with_options(
         manner: ClientOptions,
         address: SocketAddr,
-        on_push: OnPush,
+        on_push: PushHandler,
     ) -> Result<Self, CallError> {
-        let socket = TcpStream::connect(address).await.map_err(broken)?;
-        Self::over(socket, address, manner, on_push).await
+        let socket = TcpStream::connect(address)
+            .await
+            .map_err(broken_connection_error)?;
+        Self::from_tcp_stream(socket, address, manner, on_push).await
     }
 
     /// Like [`Sdk::open`], from this local address.
-    pub async fn open_from(source: IpAddr, address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
+    pub async fn open_from_address(
+        source: IpAddr,
+        address: SocketAddr,
+        on_push: PushHandler,
+    ) -> Result<Self, CallError> {
         let socket = match source {
             IpAddr::V4(_) => TcpSocket::new_v4(),
             IpAddr::V6(_) => TcpSocket::new_v6(),
         };
-        let socket = socket.map_err(broken)?;
-        socket.bind(SocketAddr::new(source, 0)).map_err(broken)?;
-        let socket = socket.connect(address).await.map_err(broken)?;
-        Self::over(socket, address, ClientOptions::PLAIN, on_push).await
+        let socket = socket.map_err(broken_connection_error)?;
+        socket
+            .bind(SocketAddr::new(source, 0))
+            .map_err(broken_connection_error)?;
+        let socket = socket.connect(address).await.map_err(broken_connection_error)?;
+        Self::from_tcp_stream(socket, address, ClientOptions::PLAIN, on_push).await
     }
 
-    async fn over(
+    async fn from_tcp_stream(
         socket: TcpStream,
         address: SocketAddr,
         manner: ClientOptions,
-        on_push: OnPush,
+        on_push: PushHandler,
     ) -> Result<Self, CallError> {
-        socket.set_nodelay(true).map_err(broken)?;
-        let own_ip = socket.local_addr().map_err(broken)?.ip();
+        socket.set_nodelay(true).map_err(broken_connection_error)?;
+        let own_ip = socket.local_addr().map_err(broken_connection_error)?.ip();
         Self::register(socket, own_ip, address, manner, on_push).await
     }
 
     /// Like [`Sdk::open`], over a stream from `source` that is connected already, for example with TLS. Pushes are ignored.
-    pub async fn open_over(
+    pub async fn open_with_stream(
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         source: IpAddr,
         address: SocketAddr,
@@ -218,7 +226,7 @@ impl Sdk {
         own_ip: IpAddr,
         address: SocketAddr,
         manner: ClientOptions,
-        on_push: OnPush,
+        on_push: PushHandler,
     ) -> Result<Self, CallError> {
         let own_ip = own_ip.to_string();
         let (requests, connection) = h2::client::Builder::new()
@@ -259,20 +267,20 @@ impl Sdk {
 
     /// Returns true if the connection can still be used.
     #[must_use]
-    pub fn usable(&self) -> bool {
+    pub fn is_usable(&self) -> bool {
         !self.progress.has_ended.load(Ordering::Relaxed)
     }
 
     /// Completes when the connection can no longer be used. This is cancel safe.
-    pub async fn ended(&self) {
-        while self.usable() {
+    pub async fn wait_until_closed(&self) {
+        while self.is_usable() {
             self.progress.ended.notified().await;
         }
     }
 
     /// Returns the number of pushed instance lists, and the wire size of all pushes in bytes.
     #[must_use]
-    pub fn pushed(&self) -> (u64, u64) {
+    pub fn push_stats(&self) -> (u64, u64) {
         let ConnectionState {
             lists, pushed_bytes, ..
         } = &*self.progress;
@@ -282,7 +290,7 @@ impl Sdk {
         )
     }
 
-    async fn set_up(&mut self, stream: Uri, own_ip: String, on_push: OnPush) -> Result<(), CallError> {
+    async fn set_up(&mut self, stream: Uri, own_ip: String, on_push: PushHandler) -> Result<(), CallError> {
         let (response, mut out) = self.request(stream).await?;
         let setup = ConnectionSetupRequest {
             client_version: self.manner.version.into(),
@@ -311,7 +319,7 @@ impl Sdk {
             match parse_success::<HealthCheckResponse<'_>>(&answer) {
                 Ok(_) => return Ok(()),
                 Err(error) if Instant::now() > deadline => return Err(error),
-                Err(_) => sleep(REGISTER_POLL).await,
+                Err(_) => sleep(REGISTER_POLL_INTERVAL).await,
             }
         }
     }
@@ -329,9 +337,9 @@ impl Sdk {
     pub async fn call(&mut self, frame: Bytes) -> Result<Payload, CallError> {
         let mut decoder = FrameDecoder::default();
         self.exchange(frame, |chunk| decoder.push(chunk)).await?;
-        let frame = decoder.next_frame().map_err(not_nacos)?;
-        let frame = frame.ok_or_else(|| not_nacos("the response contains no message"))?;
-        payload_of(frame, self.manner)
+        let frame = decoder.next_frame().map_err(not_nacos_error)?;
+        let frame = frame.ok_or_else(|| not_nacos_error("the response contains no message"))?;
+        decode_payload(frame, self.manner)
     }
 
     /// Sends a message as a unary call, and returns the wire size of the response. The response is discarded.
@@ -374,7 +382,7 @@ impl Sdk {
     }
 }
 
-fn broken(error: std::io::Error) -> CallError {
+fn broken_connection_error(error: std::io::Error) -> CallError {
     CallError::Broken(error.to_string())
 }
 
@@ -396,21 +404,21 @@ fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
     }
 }
 
-fn not_nacos(error: impl fmt::Display) -> CallError {
+fn not_nacos_error(error: impl fmt::Display) -> CallError {
     CallError::NotNacos(error.to_string())
 }
 
-fn payload_of(frame: Frame, manner: ClientOptions) -> Result<Payload, CallError> {
+fn decode_payload(frame: Frame, manner: ClientOptions) -> Result<Payload, CallError> {
     let message = match frame.compressed {
         false => frame.message,
         true if manner.offers_gzip => decompress_prefix(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
         true => {
-            return Err(not_nacos(
+            return Err(not_nacos_error(
                 "the response is compressed although compression was not requested",
             ));
         }
     };
-    Payload::decode(message).map_err(not_nacos)
+    Payload::decode(message).map_err(not_nacos_error)
 }
 
 /// Decompresses the first bytes of a compressed message.
@@ -419,7 +427,7 @@ fn decompress_prefix(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError
     let read = GzDecoder::new(&*frame.message)
         .take(bytes_max)
         .read_to_end(&mut message);
-    read.map(|_| message).map_err(not_nacos)
+    read.map(|_| message).map_err(not_nacos_error)
 }
 
 /// Returns the acknowledgement of a compressed list, decompressing only its prefix.
@@ -429,11 +437,13 @@ fn ack_for_compressed_push(frame: &Frame) -> Result<Bytes, CallError> {
     let id = beginning
         .split_once("\"requestId\":\"")
         .and_then(|(_, rest)| rest.split('"').next());
-    let id = id.ok_or_else(|| not_nacos("the push does not start with its request ID"))?;
-    Ok(ok::<naming::NotifySubscriberResponse<'_>>(Some(id.into())))
+    let id = id.ok_or_else(|| not_nacos_error("the push does not start with its request ID"))?;
+    Ok(encode_success_response::<naming::NotifySubscriberResponse<'_>>(
+        Some(id.into()),
+    ))
 }
 
-fn ok<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> Bytes {
+fn encode_success_response<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> Bytes {
     nacos::frame(&R::ok().with_request_id(id))
 }
 
@@ -463,7 +473,7 @@ async fn handle_pushes(
     mut out: SendStream<Bytes>,
     manner: ClientOptions,
     progress: &ConnectionState,
-    on_push: OnPush,
+    on_push: PushHandler,
 ) -> Result<(), CallError> {
     let mut body: RecvStream = response.await?.into_body();
     let mut decoder = FrameDecoder::default();
@@ -474,11 +484,11 @@ async fn handle_pushes(
             .pushed_bytes
             .fetch_add(chunk.len() as u64, Ordering::Relaxed);
         decoder.push(chunk);
-        while let Some(frame) = decoder.next_frame().map_err(not_nacos)? {
+        while let Some(frame) = decoder.next_frame().map_err(not_nacos_error)? {
             let (answer, is_list) = if frame.compressed && manner.skims {
                 (Some(ack_for_compressed_push(&frame)?), true)
             } else {
-                let push = payload_of(frame, manner)?;
+                let push = decode_payload(frame, manner)?;
                 on_push(&push);
                 (
                     ack_for_push(&push),
@@ -503,10 +513,16 @@ fn ack_for_push(push: &Payload) -> Option<Bytes> {
         None => push.read::<remote::Ack<'_>>().ok()?.request_id,
     };
     match push.type_name() {
-        remote::ClientDetectionRequest::TYPE => Some(ok::<ClientDetectionResponse<'_>>(id)),
-        remote::ConnectResetRequest::TYPE => Some(ok::<ConnectResetResponse<'_>>(id)),
-        config::ConfigChangeNotifyRequest::TYPE => Some(ok::<config::ConfigChangeNotifyResponse<'_>>(id)),
-        naming::NotifySubscriberRequest::TYPE => Some(ok::<naming::NotifySubscriberResponse<'_>>(id)),
+        remote::ClientDetectionRequest::TYPE => {
+            Some(encode_success_response::<ClientDetectionResponse<'_>>(id))
+        }
+        remote::ConnectResetRequest::TYPE => Some(encode_success_response::<ConnectResetResponse<'_>>(id)),
+        config::ConfigChangeNotifyRequest::TYPE => Some(encode_success_response::<
+            config::ConfigChangeNotifyResponse<'_>,
+        >(id)),
+        naming::NotifySubscriberRequest::TYPE => Some(encode_success_response::<
+            naming::NotifySubscriberResponse<'_>,
+        >(id)),
         _ => None,
     }
 }

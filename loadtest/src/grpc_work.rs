@@ -10,7 +10,7 @@ use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::content::ContentGenerator;
 use crate::grpc::{CallError, ClientOptions, Sdk, ignore_pushes, parse_success};
-use crate::run::{Check, GROUP, OperationError, Workload, classify_call_error};
+use crate::run::{GROUP, OperationError, VerificationLevel, Workload, classify_call_error};
 
 /// The gRPC connection of one client. It is opened on demand.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Expected<'a> {
     pub(crate) contents: &'a ContentGenerator,
     pub(crate) key: u32,
     pub(crate) version: u32,
-    pub(crate) check: Check,
+    pub(crate) check: VerificationLevel,
     pub(crate) size: usize,
 }
 
@@ -51,8 +51,8 @@ impl GrpcConnection {
 
     /// Returns the connection, and opens one if there is none.
     pub(crate) async fn sdk(&mut self) -> Result<&mut Sdk, OperationError> {
-        if self.sdk.as_ref().is_none_or(|sdk| !sdk.usable()) {
-            self.sdk = Some(Sdk::open_as(self.manner, self.address, ignore_pushes()).await?);
+        if self.sdk.as_ref().is_none_or(|sdk| !sdk.is_usable()) {
+            self.sdk = Some(Sdk::open_with_options(self.manner, self.address, ignore_pushes()).await?);
         }
         self.sdk
             .as_mut()
@@ -102,8 +102,8 @@ impl Expected<'_> {
         let found: ConfigQueryResponse<'_> = parse_success(answer).map_err(classify_call_error)?;
         let content = found.content.as_deref().unwrap_or_default().as_bytes();
         let right = match self.check {
-            Check::Content => self.contents.matches(self.key, self.version, content),
-            Check::Length => content.len() == self.size,
+            VerificationLevel::Content => self.contents.matches(self.key, self.version, content),
+            VerificationLevel::Length => content.len() == self.size,
         };
         if right && found.md5.is_some() {
             return Ok(());

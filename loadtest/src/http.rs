@@ -32,7 +32,7 @@ pub enum ExchangeError {
 impl ExchangeError {
     /// Returns true if the request may have been executed although there is no response.
     #[must_use]
-    pub fn may_have_happened(&self) -> bool {
+    pub fn may_have_been_executed(&self) -> bool {
         !matches!(self, Self::Unsent(_))
     }
 }
@@ -117,7 +117,7 @@ impl Connection {
 
     /// True if another request can be sent on this connection.
     #[must_use]
-    pub fn usable(&self) -> bool {
+    pub fn is_usable(&self) -> bool {
         self.usable
     }
 
@@ -369,13 +369,16 @@ mod tests {
         address
     }
 
-    async fn response_of(bytes: &'static [u8], piece: usize) -> Result<(u16, String, bool), ExchangeError> {
+    async fn parse_served_response(
+        bytes: &'static [u8],
+        piece: usize,
+    ) -> Result<(u16, String, bool), ExchangeError> {
         let mut connection = Connection::open(server(bytes, piece).await)
             .await
             .expect("connects");
         let answer = connection.exchange(b"GET / HTTP/1.1\r\n\r\n").await?;
         let (status, text) = (answer.status, answer.text());
-        Ok((status, text, connection.usable()))
+        Ok((status, text, connection.is_usable()))
     }
 
     #[tokio::test]
@@ -383,22 +386,22 @@ mod tests {
         for piece in [1, 2, 7, 1000] {
             let plain = b"HTTP/1.1 200 OK\r\ncontent-LENGTH: 4\r\n\r\ntrue";
             assert_eq!(
-                response_of(plain, piece).await.expect("plain"),
+                parse_served_response(plain, piece).await.expect("plain"),
                 (200, "true".into(), true)
             );
             let chunked = b"HTTP/1.1 404 Not Found\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2;x=y\r\nde\r\n0\r\n\r\n";
             assert_eq!(
-                response_of(chunked, piece).await.expect("chunked"),
+                parse_served_response(chunked, piece).await.expect("chunked"),
                 (404, "abcde".into(), true)
             );
             let ended = b"HTTP/1.0 500 Oops\r\n\r\nto the end";
             assert_eq!(
-                response_of(ended, piece).await.expect("ended"),
+                parse_served_response(ended, piece).await.expect("ended"),
                 (500, "to the end".into(), false)
             );
             let closing = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
             assert_eq!(
-                response_of(closing, piece).await.expect("closing"),
+                parse_served_response(closing, piece).await.expect("closing"),
                 (200, String::new(), false)
             );
         }
@@ -406,11 +409,11 @@ mod tests {
 
     #[tokio::test]
     async fn truncated_response_has_unknown_outcome() {
-        let error = response_of(b"HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\nhalf", 9)
+        let error = parse_served_response(b"HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\nhalf", 9)
             .await
             .expect_err("cut");
-        assert!(error.may_have_happened(), "{error}");
-        let error = response_of(b"SSH-2.0-nothing\r\n\r\n", 9)
+        assert!(error.may_have_been_executed(), "{error}");
+        let error = parse_served_response(b"SSH-2.0-nothing\r\n\r\n", 9)
             .await
             .expect_err("not HTTP");
         assert!(matches!(error, ExchangeError::Malformed(_)), "{error}");

@@ -11,14 +11,14 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::content::ContentGenerator;
-use loadtest::process::{Program, Scratch};
-use loadtest::run::{Check, Plan, Workload};
+use loadtest::process::{Program, ScratchDir};
+use loadtest::run::{Plan, VerificationLevel, Workload};
 use loadtest::{ports, stored};
 
 use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
 
 /// File to which valgrind writes its counts.
-const COUNTS: &str = "counts";
+const COUNTS_FILE: &str = "counts";
 
 /// Shutdown timeout. Shutdown waits for a running compaction.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(600);
@@ -50,8 +50,8 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
     let publishes = u64::from(arguments.configs) * u64::from(arguments.rounds);
     let (mut first, mut highest) = (None, 0);
     for server in &arguments.servers {
-        let base = count(&arguments, server, 0).await?;
-        let all = count(&arguments, server, arguments.rounds).await?;
+        let base = count_instructions(&arguments, server, 0).await?;
+        let all = count_instructions(&arguments, server, arguments.rounds).await?;
         let each = all.saturating_sub(base) / publishes;
         anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to measure");
         let percent = (each * 100).div_ceil(*first.get_or_insert(each));
@@ -69,10 +69,14 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
 }
 
 /// Counts the instructions of a server that creates the configs, overwrites each `rounds` times, and stops.
-async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) -> anyhow::Result<u64> {
-    let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
-    let address = SocketAddr::from(([127, 0, 0, 1], ports::pairs(1)?[0]));
-    let program = under_valgrind(single_node(server, address.port(), &scratch)?);
+async fn count_instructions(
+    arguments: &InstructionsArguments,
+    server: &Path,
+    rounds: u32,
+) -> anyhow::Result<u64> {
+    let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
+    let address = SocketAddr::from(([127, 0, 0, 1], ports::free_port_pairs(1)?[0]));
+    let program = wrap_in_valgrind(single_node(server, address.port(), &scratch)?);
     let mut child = start_and_wait(&program, &address.to_string()).await?;
     let plan = Plan {
         name: server.display().to_string(),
@@ -84,7 +88,7 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
         size: arguments.size,
         keys: arguments.configs,
         rate: None,
-        check: Check::Content,
+        check: VerificationLevel::Content,
         seed: 1,
         pids: Vec::new(),
         sync_metric: SYNC_METRIC.to_owned(),
@@ -102,8 +106,8 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
         "the server did not shut down cleanly ({status:?}); output:\n{}",
         child.output()
     );
-    let counts =
-        std::fs::read_to_string(scratch.path().join(COUNTS)).context("failed to read the valgrind output")?;
+    let counts = std::fs::read_to_string(scratch.path().join(COUNTS_FILE))
+        .context("failed to read the valgrind output")?;
     let summary = counts.lines().find_map(|line| line.strip_prefix("summary:"));
     Ok(summary
         .context("the valgrind output contains no summary")?
@@ -116,10 +120,10 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
 ///
 /// strace makes `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise get the address of the
 /// vDSO from it and crash, because valgrind has unmapped the vDSO. strace intercepts no other call.
-fn under_valgrind(mut node: Program) -> Program {
+fn wrap_in_valgrind(mut node: Program) -> Program {
     let words = format!(
         "-DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \
-         valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file={COUNTS}"
+         valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file={COUNTS_FILE}"
     );
     let server = std::mem::replace(&mut node.path, "strace".into());
     node.arguments = words.split(' ').map(Into::into).collect();

@@ -21,10 +21,13 @@
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
 //! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
-//! - [`floor`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
+//! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
 //!   ([`relay`]).
 
+mod baseline_grpc;
+mod baseline_push;
+pub mod baseline_server;
 pub mod capacity;
 pub mod cluster;
 pub mod company;
@@ -35,9 +38,6 @@ pub mod dns;
 pub mod fanout;
 pub mod figures;
 pub mod fleet;
-pub mod floor;
-mod floor_grpc;
-mod floor_push;
 pub mod follow;
 pub mod footprint;
 pub mod grpc;
@@ -65,6 +65,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use watchdog as _;
 
 /// Locks a mutex. A poisoned lock is ignored: a panic ends the run in any case.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -17,10 +17,10 @@ use tokio::time::{Instant, sleep_until};
 use crate::figures::{Latency, histogram, record};
 use crate::http::{Connection, encode, write_form};
 use crate::procfs;
-use crate::run::CONFIGS;
+use crate::run::CONFIGS_PATH;
 
 /// Login path on every Nacos-compatible server.
-const LOGIN: &str = "/nacos/v1/auth/login";
+const LOGIN_PATH: &str = "/nacos/v1/auth/login";
 
 /// Number of connections that read at the same time.
 const CONNECTIONS: usize = 32;
@@ -65,7 +65,7 @@ pub struct LoginsPlan {
 
 /// Cost of checking a kind of token.
 #[derive(Debug, Clone, Serialize)]
-pub struct Cost {
+pub struct TokenValidationCost {
     /// Kind of token.
     pub kind: &'static str,
     /// Number of tokens that were used round-robin.
@@ -91,14 +91,14 @@ pub struct FloodResult {
 
 /// All results.
 #[derive(Debug, Clone, Serialize)]
-pub struct LoginsFigures {
+pub struct LoginResults {
     /// Costs by kind of token.
-    pub costs: Vec<Cost>,
+    pub costs: Vec<TokenValidationCost>,
     /// Read latencies with no failed logins, with failed logins for one user name, and for many.
     pub floods: Vec<FloodResult>,
 }
 
-impl fmt::Display for LoginsFigures {
+impl fmt::Display for LoginResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for cost in &self.costs {
             writeln!(
@@ -125,14 +125,14 @@ impl fmt::Display for LoginsFigures {
 pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyhow::Result<()> {
     const ADMIN_TIMEOUT: Duration = Duration::from_secs(20);
     const NO_TOKEN: &str = "AUTH_DISABLED";
-    let begun = Instant::now();
+    let started = Instant::now();
     let admin = loop {
         let token = login(address, "nacos", password).await?;
         if token != NO_TOKEN {
             break token;
         }
         anyhow::ensure!(
-            begun.elapsed() < ADMIN_TIMEOUT,
+            started.elapsed() < ADMIN_TIMEOUT,
             "timed out waiting for the administrator to be created"
         );
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -151,21 +151,21 @@ pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyh
 ///
 /// # Errors
 /// Fails if a server returns an unexpected response.
-pub async fn logins(plan: &LoginsPlan) -> anyhow::Result<LoginsFigures> {
+pub async fn measure_logins(plan: &LoginsPlan) -> anyhow::Result<LoginResults> {
     let admin = login(plan.guarded.address, "nacos", &plan.password).await?;
     publish(plan.guarded.address, &admin).await?;
     publish(plan.open.address, &admin).await?;
-    let api = api_tokens(plan, &admin).await?;
-    let users = user_tokens(plan, &admin).await?;
+    let api = create_api_tokens(plan, &admin).await?;
+    let users = create_user_tokens(plan, &admin).await?;
     let costs = vec![
-        cost(plan, "an API token", api).await?,
-        cost(plan, "a login token", users).await?,
+        measure_token_cost(plan, "an API token", api).await?,
+        measure_token_cost(plan, "a login token", users).await?,
     ];
     let mut floods = Vec::new();
     for names in [0, 1, 200] {
-        floods.push(flood(plan, &admin, names).await?);
+        floods.push(measure_login_flood(plan, &admin, names).await?);
     }
-    Ok(LoginsFigures { costs, floods })
+    Ok(LoginResults { costs, floods })
 }
 
 /// Posts a form and returns the response body. Fails unless the status is 200.
@@ -186,7 +186,7 @@ pub(crate) async fn login(address: SocketAddr, user: &str, password: &str) -> an
     let mut connection = Connection::open(address).await?;
     let body = post(
         &mut connection,
-        LOGIN,
+        LOGIN_PATH,
         &[("username", user), ("password", password)],
     )
     .await?;
@@ -205,12 +205,12 @@ pub(crate) async fn publish(address: SocketAddr, admin: &str) -> anyhow::Result<
         ("content", "1"),
         ("accessToken", admin),
     ];
-    post(&mut connection, CONFIGS, &form).await?;
+    post(&mut connection, CONFIGS_PATH, &form).await?;
     Ok(())
 }
 
 /// Creates API tokens for a role that may read the config.
-async fn api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
+async fn create_api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
     const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
     let mut makers = Vec::new();
     for maker in 0..CONNECTIONS {
@@ -239,7 +239,7 @@ async fn api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String
 }
 
 /// Creates users with one permission each, and returns their login tokens.
-async fn user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
+async fn create_user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
     const PASSWORD: &str = "correct horse";
     let mut connection = Connection::open(plan.guarded.address).await?;
     let mut tokens = Vec::new();
@@ -271,7 +271,11 @@ async fn user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<Strin
     Ok(tokens)
 }
 
-async fn cost(plan: &LoginsPlan, kind: &'static str, tokens: Vec<String>) -> anyhow::Result<Cost> {
+async fn measure_token_cost(
+    plan: &LoginsPlan,
+    kind: &'static str,
+    tokens: Vec<String>,
+) -> anyhow::Result<TokenValidationCost> {
     let (count, tokens) = (tokens.len(), Arc::new(tokens));
     let each = plan.checks / ROUNDS;
     let (mut open, mut guarded, mut differences) = (Vec::new(), Vec::new(), Vec::new());
@@ -285,7 +289,7 @@ async fn cost(plan: &LoginsPlan, kind: &'static str, tokens: Vec<String>) -> any
             differences.push(with - without);
         }
     }
-    Ok(Cost {
+    Ok(TokenValidationCost {
         kind,
         tokens: count,
         open_us: median(&mut open),
@@ -300,7 +304,7 @@ fn median(values: &mut [f64]) -> f64 {
 }
 
 pub(crate) fn read_request(token: &str) -> Vec<u8> {
-    format!("GET {CONFIGS}?dataId=a&group=g HTTP/1.1\r\nHost: loadtest\r\naccessToken: {token}\r\n\r\n")
+    format!("GET {CONFIGS_PATH}?dataId=a&group=g HTTP/1.1\r\nHost: loadtest\r\naccessToken: {token}\r\n\r\n")
         .into_bytes()
 }
 
@@ -328,7 +332,7 @@ async fn read_all(subject: &ServerUnderTest, tokens: &Arc<Vec<String>>, count: u
 }
 
 /// Calls `ask` at a constant rate over several connections, whether or not earlier calls have completed.
-async fn at_constant_rate<Ask>(
+async fn call_at_constant_rate<Ask>(
     address: SocketAddr,
     per_second: f64,
     ask: Ask,
@@ -366,14 +370,14 @@ where
     Ok((done, times))
 }
 
-async fn flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<FloodResult> {
+async fn measure_login_flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<FloodResult> {
     let request = read_request(admin);
-    let reads = at_constant_rate(plan.guarded.address, READS_PER_SECOND, move |_| request.clone());
+    let reads = call_at_constant_rate(plan.guarded.address, READS_PER_SECOND, move |_| request.clone());
     let wrong = move |number: u64| {
         let name = format!("nobody{}", number % names.max(1) as u64);
         let mut request = Vec::new();
         let form = encode(&[("username", &name), ("password", "wrong")]);
-        write_form(&mut request, "POST", "loadtest", LOGIN, form.as_bytes());
+        write_form(&mut request, "POST", "loadtest", LOGIN_PATH, form.as_bytes());
         request
     };
     let rate = if names == 0 {
@@ -381,10 +385,10 @@ async fn flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<F
     } else {
         FAILED_LOGINS_PER_SECOND
     };
-    let (reads, logins) = tokio::join!(reads, at_constant_rate(plan.guarded.address, rate, wrong));
+    let (reads, logins) = tokio::join!(reads, call_at_constant_rate(plan.guarded.address, rate, wrong));
     Ok(FloodResult {
         names,
         logins: logins?.0,
-        reads: Latency::of(&reads?.1),
+        reads: Latency::from_histogram(&reads?.1),
     })
 }

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::fleet::{Accounts, FleetPlan, fleet};
-use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, logins};
+use loadtest::fleet::{Accounts, FleetPlan, run_login_storms};
+use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, measure_logins};
 use loadtest::ports;
-use loadtest::process::Scratch;
+use loadtest::process::ScratchDir;
 
 use crate::{print_line, single_node, start_and_wait};
 
@@ -32,8 +32,8 @@ pub(super) struct LoginsArguments {
 
 pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
     let mut running = Vec::new();
-    for (port, applications) in ports::pairs(2)?.into_iter().zip([None, Some("false")]) {
-        let scratch = Scratch::new(None, "loadtest-logins")?;
+    for (port, applications) in ports::free_port_pairs(2)?.into_iter().zip([None, Some("false")]) {
+        let scratch = ScratchDir::new(None, "loadtest-logins")?;
         let mut program = single_node(&arguments.server, port, &scratch)?;
         let password = ("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned());
         program.environment.push(password);
@@ -61,7 +61,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         tokens: arguments.tokens,
         checks: arguments.checks,
     };
-    let figures = logins(&plan).await?;
+    let figures = measure_logins(&plan).await?;
     Ok(print_line(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {
@@ -91,14 +91,14 @@ pub(super) struct FleetArguments {
 }
 
 pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
-    let accounts = arguments.accounts.iter().map(|text| accounts(text));
+    let accounts = arguments.accounts.iter().map(|text| parse_accounts(text));
     let plan = FleetPlan {
         address: arguments.address,
         password: arguments.password,
         clients: arguments.clients,
         accounts: accounts.collect::<anyhow::Result<_>>()?,
     };
-    for figures in fleet(&plan).await? {
+    for figures in run_login_storms(&plan).await? {
         print_line(&if arguments.json {
             serde_json::to_string(&figures)?
         } else {
@@ -108,7 +108,7 @@ pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn accounts(text: &str) -> anyhow::Result<Accounts> {
+fn parse_accounts(text: &str) -> anyhow::Result<Accounts> {
     let (kind, file) = text.split_once('=').context("expected KIND=FILE")?;
     let lines = std::fs::read_to_string(file).with_context(|| file.to_owned())?;
     let logins = lines.lines().map(|line| {

@@ -8,16 +8,16 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
 
+use loadtest::baseline_server;
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
-use loadtest::floor;
 use loadtest::footprint::{self, Footprint};
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
-use loadtest::process::{Child, Program, Scratch, describe};
-use loadtest::run::{Check, Plan, Workload, run};
-use loadtest::sessions::{IdlePlan, idle};
-use loadtest::tools::{ToolsPlan, tools};
+use loadtest::process::{Child, Program, ScratchDir, describe};
+use loadtest::run::{Plan, VerificationLevel, Workload, run};
+use loadtest::sessions::{IdlePlan, hold_idle_connections};
+use loadtest::tools::{McpPollingPlan, measure_mcp_polling};
 
 mod capacity_cli;
 mod cluster_cli;
@@ -45,7 +45,7 @@ enum Command {
     Run(ConfigArguments),
     /// Simulate many applications through startup, idle time, instance changes and a node failure, and verify their
     /// instance lists.
-    Company(naming_cli::CompanyArguments),
+    Company(naming_cli::WorkdayArguments),
     /// Measure the memory and traffic of one node at maximum scale, and its behaviour beyond its limits.
     Capacity(capacity_cli::CapacityArguments),
     /// Publish a config that many gRPC clients listen to, and measure the time until each is notified.
@@ -58,7 +58,7 @@ enum Command {
     /// Register many instances, keep them alive, and measure resource usage; restart one node of a cluster.
     Fill(naming_cli::FillArguments),
     /// Register on each node of a cluster in turn, and measure the replication delay.
-    Spread(naming_cli::SpreadArguments),
+    Spread(naming_cli::PropagationArguments),
     /// Hold idle gRPC connections with heartbeats and churn, and report the server's memory usage.
     Idle(IdleArguments),
     /// Measure CPU usage and latency while thousands of clients poll for MCP servers, as SDKs do.
@@ -68,9 +68,9 @@ enum Command {
     /// Count the instructions per publish with valgrind, and compare servers.
     Instructions(instructions_cli::InstructionsArguments),
     /// Sync with another registry, and measure the initial sync, propagation delays and resource usage.
-    Follow(follow_cli::FollowArguments),
+    Follow(follow_cli::SyncArguments),
     /// Migrate applications from r-nacos to three nodes, with failures, and check the lists that subscribers receive.
-    Moving(follow_cli::MovingArguments),
+    Moving(follow_cli::MigrationArguments),
     /// Measure the cost of token validation, and the effect of password guessing on read latency.
     Logins(logins_cli::LoginsArguments),
     /// Log in many applications simultaneously with one account, and measure the effect on other clients.
@@ -188,8 +188,8 @@ struct ConfigArguments {
     #[arg(long)]
     rate: Option<f64>,
     /// How thoroughly responses are verified.
-    #[arg(long, value_enum, default_value_t = Check::Content)]
-    check: Check,
+    #[arg(long, value_enum, default_value_t = VerificationLevel::Content)]
+    check: VerificationLevel,
     /// Seed for contents and keys.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -280,17 +280,17 @@ fn main() -> anyhow::Result<()> {
         .build()?;
     runtime.block_on(async {
         match arguments.command {
-            Command::Run(config) => Box::pin(load(config)).await,
-            Command::Company(company) => Box::pin(naming_cli::company(company)).await,
+            Command::Run(config) => Box::pin(run_load(config)).await,
+            Command::Company(company) => Box::pin(naming_cli::run_workday(company)).await,
             Command::Capacity(capacity) => Box::pin(capacity_cli::run(capacity)).await,
-            Command::Push(push) => Box::pin(naming_cli::push(push)).await,
-            Command::Storm(storm) => Box::pin(naming_cli::storm(storm)).await,
-            Command::Fill(fill) => Box::pin(naming_cli::fill(fill)).await,
-            Command::Spread(spread) => Box::pin(naming_cli::spread(spread)).await,
-            Command::Fanout(fanout) => Box::pin(fan_out(fanout)).await,
+            Command::Push(push) => Box::pin(naming_cli::run_push(push)).await,
+            Command::Storm(storm) => Box::pin(naming_cli::run_storm(storm)).await,
+            Command::Fill(fill) => Box::pin(naming_cli::run_fill(fill)).await,
+            Command::Spread(spread) => Box::pin(naming_cli::run_propagation(spread)).await,
+            Command::Fanout(fanout) => Box::pin(run_fanout(fanout)).await,
             Command::Idle(idle) => Box::pin(run_idle(idle)).await,
             Command::Tools(tools) => Box::pin(run_tools(tools)).await,
-            Command::Footprint(arguments) => Box::pin(take_footprint(arguments)).await,
+            Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
@@ -300,12 +300,12 @@ fn main() -> anyhow::Result<()> {
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
             Command::Echo(echo) => loadtest::dns::echo(echo.port).await,
             Command::Floor(floor) => {
-                let plan = floor::FloorPlan {
+                let plan = baseline_server::BaselineServerOptions {
                     content_bytes: floor.size,
                     syncs: !floor.no_sync,
                     pushes: floor.pushes,
                 };
-                floor::serve(floor.port, &floor.dir, plan).await
+                baseline_server::serve(floor.port, &floor.dir, plan).await
             }
             Command::Compare(compare) => Box::pin(run_compare(compare)).await,
         }
@@ -317,12 +317,12 @@ struct TargetNodes {
     addresses: Vec<String>,
     pids: Vec<u32>,
     _server: Option<Child>,
-    _scratch: Scratch,
+    _scratch: ScratchDir,
 }
 
 impl Target {
-    async fn serve(&self) -> anyhow::Result<TargetNodes> {
-        let scratch = Scratch::new(None, "loadtest")?;
+    async fn start_or_connect(&self) -> anyhow::Result<TargetNodes> {
+        let scratch = ScratchDir::new(None, "loadtest")?;
         let mut served = TargetNodes {
             addresses: self.address.clone(),
             pids: self.pid.clone(),
@@ -332,7 +332,7 @@ impl Target {
         if !served.addresses.is_empty() {
             return Ok(served);
         }
-        let port = ports::pairs(1)?[0];
+        let port = ports::free_port_pairs(1)?[0];
         let address = format!("127.0.0.1:{port}");
         let child = start_and_wait(&single_node(&self.server, port, &served._scratch)?, &address).await?;
         served.addresses.push(address);
@@ -342,8 +342,8 @@ impl Target {
     }
 }
 
-async fn fan_out(arguments: FanoutArguments) -> anyhow::Result<()> {
-    let served = arguments.target.serve().await?;
+async fn run_fanout(arguments: FanoutArguments) -> anyhow::Result<()> {
+    let served = arguments.target.start_or_connect().await?;
     let mut missing = 0;
     for clients in &arguments.clients {
         let figures = fanout::run(&FanoutPlan {
@@ -366,7 +366,7 @@ async fn fan_out(arguments: FanoutArguments) -> anyhow::Result<()> {
 }
 
 async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
-    let served = arguments.target.serve().await?;
+    let served = arguments.target.start_or_connect().await?;
     let plan = IdlePlan {
         name: served.addresses.join(","),
         addresses: served.addresses.clone(),
@@ -379,11 +379,11 @@ async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
         seed: arguments.seed,
     };
     let json = arguments.target.json;
-    let last = idle(&plan, |figures| {
+    let last = hold_idle_connections(&plan, |figures| {
         let line = if json {
             serde_json::to_string(figures).unwrap_or_default()
         } else {
-            figures.line()
+            figures.summary_line()
         };
         drop(print_line(&line));
     })
@@ -397,8 +397,8 @@ async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
 }
 
 async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
-    let served = arguments.target.serve().await?;
-    let plan = ToolsPlan {
+    let served = arguments.target.start_or_connect().await?;
+    let plan = McpPollingPlan {
         addresses: served.addresses.clone(),
         servers: arguments.servers,
         tools: arguments.tools,
@@ -407,11 +407,11 @@ async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
         duration: Duration::from_secs_f64(arguments.seconds.max(0.1)),
         pids: served.pids.clone(),
     };
-    let figures = tools(&plan).await?;
+    let figures = measure_mcp_polling(&plan).await?;
     print_line(&if arguments.target.json {
         serde_json::to_string(&figures)?
     } else {
-        figures.line()
+        figures.summary_line()
     })?;
     anyhow::ensure!(
         figures.errors == 0,
@@ -421,8 +421,8 @@ async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
-    let served = arguments.target.serve().await?;
+async fn run_load(arguments: ConfigArguments) -> anyhow::Result<()> {
+    let served = arguments.target.start_or_connect().await?;
     let mut wrong = 0;
     for work in &arguments.work {
         let plan = Plan {
@@ -445,7 +445,7 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
         print_line(&if arguments.target.json {
             serde_json::to_string(&figures)?
         } else {
-            figures.line()
+            figures.summary_line()
         })?;
     }
     anyhow::ensure!(
@@ -458,13 +458,15 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
 /// Starts the program and waits until it responds.
 async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Child> {
     let mut child = program.start()?;
-    wait_until_serving(address, Check::Content, || match child.exit_status()? {
-        None => Ok(()),
-        Some(status) => anyhow::bail!(
-            "the server exited ({}); output:\n{}",
-            describe(status),
-            child.output()
-        ),
+    wait_until_serving(address, VerificationLevel::Content, || {
+        match child.exit_status()? {
+            None => Ok(()),
+            Some(status) => anyhow::bail!(
+                "the server exited ({}); output:\n{}",
+                describe(status),
+                child.output()
+            ),
+        }
     })
     .await?;
     Ok(child)
@@ -476,19 +478,19 @@ const MEMORY_SAMPLE_DELAY: Duration = Duration::from_secs(5);
 /// Maximum time from SIGTERM until a server exits.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
-async fn take_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
+async fn run_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
     let settle = Duration::from_secs_f64(arguments.settle);
     let found = match (&arguments.address, arguments.pid, &arguments.dir) {
-        (Some(address), Some(pid), Some(folder)) => {
+        (Some(address), Some(pid), Some(dir)) => {
             let plan = footprint_plan(&arguments, address, pid);
-            footprint::fill(&plan, folder, settle).await?
+            footprint::fill_and_measure(&plan, dir, settle).await?
         }
         _ => footprint_of_spawned_server(&arguments, settle).await?,
     };
     print_line(&if arguments.json {
         serde_json::to_string(&found)?
     } else {
-        found.text()
+        found.format_report()
     })?;
     let wrong = found.total_unreadable();
     anyhow::ensure!(wrong == 0, "configs that could not be read back: {wrong}");
@@ -500,17 +502,17 @@ async fn footprint_of_spawned_server(
     arguments: &FootprintArguments,
     settle: Duration,
 ) -> anyhow::Result<Footprint> {
-    let scratch = Scratch::new(None, "loadtest-footprint")?;
-    let port = ports::pairs(1)?[0];
-    let (address, folder) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
+    let scratch = ScratchDir::new(None, "loadtest-footprint")?;
+    let port = ports::free_port_pairs(1)?[0];
+    let (address, dir) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
     let program = single_node(&arguments.server, port, &scratch)?;
     let started = Instant::now();
     let mut child = start_and_wait(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
-    let empty = footprint::measure_start(&plan, &folder, seconds, false).await?;
-    let mut found = footprint::fill(&plan, &folder, settle).await?;
+    let empty = footprint::measure_start(&plan, &dir, seconds, false).await?;
+    let mut found = footprint::fill_and_measure(&plan, &dir, settle).await?;
     found.empty = Some(empty);
     let ended = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(ended.is_some(), "the server did not exit after SIGTERM");
@@ -519,7 +521,7 @@ async fn footprint_of_spawned_server(
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
-    found.again = Some(footprint::measure_start(&plan, &folder, seconds, true).await?);
+    found.again = Some(footprint::measure_start(&plan, &dir, seconds, true).await?);
     Ok(found)
 }
 
@@ -534,14 +536,14 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
         size: arguments.size,
         keys: arguments.configs,
         rate: None,
-        check: Check::Content,
+        check: VerificationLevel::Content,
         seed: arguments.seed,
         pids: vec![pid],
         sync_metric: SYNC_METRIC.to_owned(),
     }
 }
 
-fn single_node(server: &Path, port: u16, scratch: &Scratch) -> anyhow::Result<Program> {
+fn single_node(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result<Program> {
     let path = std::fs::canonicalize(server).with_context(|| {
         format!(
             "{} (build the server, or specify --server or --address)",
@@ -578,7 +580,7 @@ async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
         comparison.work = arguments.work;
     }
     comparison.rounds = arguments.rounds.unwrap_or(comparison.rounds).max(1);
-    let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-compare")?;
+    let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-compare")?;
     let report = comparison
         .run(&scratch, |line| drop(writeln!(std::io::stderr(), "{line}")))
         .await?;
@@ -608,7 +610,7 @@ mod tests {
 
     #[test]
     fn documented_commands_parse() {
-        for arguments in loadtest::manual::commands("loadtest", &[]) {
+        for arguments in loadtest::manual::documented_commands("loadtest", &[]) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -15,7 +15,7 @@ const PAGES: [&str; 4] = [
 ///
 /// # Panics
 /// Panics if a page cannot be read, or if there are no commands. Only tests call this.
-pub fn commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> {
+pub fn documented_commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut found = Vec::new();
     for page in PAGES {

@@ -20,7 +20,7 @@ pub mod storm;
 pub(crate) mod work;
 
 /// Path of register and deregister on every Nacos-compatible server.
-pub const INSTANCE: &str = "/nacos/v1/ns/instance";
+pub const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
 
 /// Group of all services in load tests, which distinguishes them from real ones.
 pub const GROUP: &str = "loadtest";
@@ -47,7 +47,7 @@ pub fn ip(instance: u32) -> Ipv4Addr {
 
 /// Number of the instance with this address; `None` if it does not belong to a load test.
 #[must_use]
-pub fn instance_of(ip: &str) -> Option<u32> {
+pub fn instance_number(ip: &str) -> Option<u32> {
     let bits = ip.parse::<Ipv4Addr>().ok()?.to_bits();
     (bits >> 24 == 10).then_some(bits % INSTANCES_MAX)
 }
@@ -88,7 +88,7 @@ impl<'a> InstanceList<'a> {
 
     /// Converts the service in a gRPC response or push.
     #[must_use]
-    pub fn of(info: ServiceInfo<'a>) -> Self {
+    pub fn from_service_info(info: ServiceInfo<'a>) -> Self {
         let hosts = info.hosts.into_iter().map(|host| Host {
             ip: host.ip,
             port: u16::try_from(host.port).unwrap_or(0),
@@ -107,7 +107,7 @@ impl<'a> InstanceList<'a> {
         let mut found: Vec<u32> = self
             .hosts
             .iter()
-            .filter_map(|host| instance_of(&host.ip))
+            .filter_map(|host| instance_number(&host.ip))
             .collect();
         found.sort_unstable();
         found
@@ -126,7 +126,7 @@ pub struct Registration<'a> {
 }
 
 impl Registration<'_> {
-    fn pairs(&self, with_metadata: bool) -> String {
+    fn encode_parameters(&self, with_metadata: bool) -> String {
         let (ip, port) = (ip(self.instance).to_string(), PORT.to_string());
         let mut pairs = vec![
             ("serviceName", self.service),
@@ -142,7 +142,13 @@ impl Registration<'_> {
 
     /// Replaces the contents of `out` by a registration.
     pub fn register(&self, out: &mut Vec<u8>, authority: &str) {
-        write_form(out, "POST", authority, INSTANCE, self.pairs(true).as_bytes());
+        write_form(
+            out,
+            "POST",
+            authority,
+            INSTANCE_PATH,
+            self.encode_parameters(true).as_bytes(),
+        );
     }
 
     /// Replaces the contents of `out` by a deregistration.
@@ -151,13 +157,13 @@ impl Registration<'_> {
             out,
             "DELETE",
             authority,
-            &format!("{INSTANCE}?{}", self.pairs(false)),
+            &format!("{INSTANCE_PATH}?{}", self.encode_parameters(false)),
         );
     }
 
     /// Replaces the contents of `out` with a lightweight heartbeat that only identifies the instance.
     pub fn heartbeat(&self, out: &mut Vec<u8>, authority: &str) {
-        let target = format!("{INSTANCE}/beat?{}", self.pairs(false));
+        let target = format!("{INSTANCE_PATH}/beat?{}", self.encode_parameters(false));
         write_request(out, "PUT", authority, &target);
     }
 
@@ -191,7 +197,7 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
         // `healthyOnly` is set explicitly, since the default in r-nacos is true.
         ("healthyOnly", "false"),
     ]);
-    write_request(out, "GET", authority, &format!("{INSTANCE}/list?{query}"));
+    write_request(out, "GET", authority, &format!("{INSTANCE_PATH}/list?{query}"));
 }
 
 /// Returns the code in a heartbeat response: 10200, or 20404 if the server does not know the instance.
@@ -230,10 +236,10 @@ mod tests {
     #[test]
     fn instance_address_round_trips() {
         for instance in [0, 1, 255, 256, 70_000, INSTANCES_MAX - 1] {
-            assert_eq!(instance_of(&ip(instance).to_string()), Some(instance));
+            assert_eq!(instance_number(&ip(instance).to_string()), Some(instance));
         }
-        assert_eq!(instance_of("192.168.0.1"), None);
-        assert_eq!(instance_of("here"), None);
+        assert_eq!(instance_number("192.168.0.1"), None);
+        assert_eq!(instance_number("here"), None);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use loadtest::company::{self, CompanyPlan};
+use loadtest::company::{self, WorkdayPlan};
 use loadtest::compare::Comparison;
 use loadtest::fanout::FanoutPlan;
 use loadtest::naming::fill::{FillPlan, RegistrationProtocol};
@@ -13,13 +13,13 @@ use loadtest::naming::propagation::PropagationPlan;
 use loadtest::naming::storm::StormPlan;
 use loadtest::naming::{fanout, fill as filling, propagation as spreading, storm as storming};
 use loadtest::peers::RunningServer;
-use loadtest::process::Scratch;
-use loadtest::run::Check;
+use loadtest::process::ScratchDir;
+use loadtest::run::VerificationLevel;
 
 use crate::print_line;
 
 #[derive(Debug, Args)]
-struct Servers {
+struct ServerArguments {
     /// Comparison file with the servers to start and measure alternately. The baseline server (`floor`) is skipped
     /// unless --peer selects it.
     #[arg(long, conflicts_with_all = ["address", "pid"], required_unless_present = "address")]
@@ -50,7 +50,7 @@ struct TestedServer {
     running: Option<RunningServer>,
 }
 
-impl Servers {
+impl ServerArguments {
     /// The servers to be started; none if running servers were given.
     fn comparison(&self) -> anyhow::Result<Option<Comparison>> {
         let Some(file) = &self.peers else { return Ok(None) };
@@ -58,25 +58,29 @@ impl Servers {
         comparison.retain_peers(&self.peer)?;
         // A baseline server is included only if it is named, because most of them store no instances.
         if self.peer.is_empty() {
-            comparison.peers.retain(|peer| peer.check == Check::Content);
+            comparison
+                .peers
+                .retain(|peer| peer.check == VerificationLevel::Content);
         }
         Ok(Some(comparison))
     }
 
     /// Starts all servers at the same time, for short alternating measurements.
-    async fn all(&self, scratch: &Scratch) -> anyhow::Result<Vec<TestedServer>> {
+    async fn start_all(&self, scratch: &ScratchDir) -> anyhow::Result<Vec<TestedServer>> {
         let Some(comparison) = self.comparison()? else {
-            return Ok(vec![self.named()]);
+            return Ok(vec![self.running_server()]);
         };
         let mut all = Vec::new();
         for (number, peer) in comparison.peers.iter().enumerate() {
             let directory = scratch.path().join(format!("peer{}", number + 1));
-            all.push(TestedServer::of(RunningServer::start(peer, &directory).await?));
+            all.push(TestedServer::from_running(
+                RunningServer::start(peer, &directory).await?,
+            ));
         }
         Ok(all)
     }
 
-    fn named(&self) -> TestedServer {
+    fn running_server(&self) -> TestedServer {
         TestedServer {
             name: self.address.join(","),
             addresses: self.address.clone(),
@@ -85,7 +89,7 @@ impl Servers {
         }
     }
 
-    fn print_figures(&self, figures: &(impl serde::Serialize + std::fmt::Display)) -> anyhow::Result<()> {
+    fn print_results(&self, figures: &(impl serde::Serialize + std::fmt::Display)) -> anyhow::Result<()> {
         Ok(print_line(&if self.json {
             serde_json::to_string(figures)?
         } else {
@@ -95,7 +99,7 @@ impl Servers {
 }
 
 impl TestedServer {
-    fn of(running: RunningServer) -> Self {
+    fn from_running(running: RunningServer) -> Self {
         Self {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
@@ -106,9 +110,9 @@ impl TestedServer {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct CompanyArguments {
+pub(crate) struct WorkdayArguments {
     #[command(flatten)]
-    servers: Servers,
+    servers: ServerArguments,
     /// Number of applications, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [1_500, 15_000], value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=1_000_000))]
     applications: Vec<usize>,
@@ -124,18 +128,20 @@ pub(crate) struct CompanyArguments {
 }
 
 /// Starts a fresh server for each run, since memory is measured.
-pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_workday(arguments: WorkdayArguments) -> anyhow::Result<()> {
     let mut are_well = true;
     for _ in 0..arguments.servers.rounds.max(1) {
         for applications in &arguments.applications {
             let Some(comparison) = arguments.servers.comparison()? else {
-                are_well &= company_at(&arguments, *applications, arguments.servers.named()).await?;
+                are_well &=
+                    run_workday_on_server(&arguments, *applications, arguments.servers.running_server())
+                        .await?;
                 continue;
             };
             for peer in &comparison.peers {
-                let scratch = Scratch::new(None, "loadtest-company")?;
-                let tested = TestedServer::of(RunningServer::start(peer, scratch.path()).await?);
-                are_well &= company_at(&arguments, *applications, tested).await?;
+                let scratch = ScratchDir::new(None, "loadtest-company")?;
+                let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
+                are_well &= run_workday_on_server(&arguments, *applications, tested).await?;
             }
         }
     }
@@ -146,12 +152,12 @@ pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn company_at(
-    arguments: &CompanyArguments,
+async fn run_workday_on_server(
+    arguments: &WorkdayArguments,
     applications: usize,
     mut tested: TestedServer,
 ) -> anyhow::Result<bool> {
-    let plan = CompanyPlan {
+    let plan = WorkdayPlan {
         name: tested.name,
         addresses: tested.addresses,
         pids: tested.pids,
@@ -162,14 +168,14 @@ async fn company_at(
     };
     let kill = tested.running.as_mut().map(|running| |node| running.kill(node));
     let figures = Box::pin(company::run(&plan, kill)).await?;
-    arguments.servers.print_figures(&figures)?;
+    arguments.servers.print_results(&figures)?;
     Ok(figures.is_ok())
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PushArguments {
     #[command(flatten)]
-    servers: Servers,
+    servers: ServerArguments,
     /// Number of subscribers, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1000])]
     clients: Vec<usize>,
@@ -178,9 +184,9 @@ pub(crate) struct PushArguments {
     changes: u32,
 }
 
-pub(crate) async fn push(arguments: PushArguments) -> anyhow::Result<()> {
-    let scratch = Scratch::new(None, "loadtest-push")?;
-    let all = arguments.servers.all(&scratch).await?;
+pub(crate) async fn run_push(arguments: PushArguments) -> anyhow::Result<()> {
+    let scratch = ScratchDir::new(None, "loadtest-push")?;
+    let all = arguments.servers.start_all(&scratch).await?;
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for clients in &arguments.clients {
@@ -194,7 +200,7 @@ pub(crate) async fn push(arguments: PushArguments) -> anyhow::Result<()> {
                 };
                 let figures = fanout::run(&plan).await?;
                 missing += figures.missing;
-                arguments.servers.print_figures(&figures)?;
+                arguments.servers.print_results(&figures)?;
             }
         }
     }
@@ -205,7 +211,7 @@ pub(crate) async fn push(arguments: PushArguments) -> anyhow::Result<()> {
 #[derive(Debug, Args)]
 pub(crate) struct StormArguments {
     #[command(flatten)]
-    servers: Servers,
+    servers: ServerArguments,
     /// Number of subscribers.
     #[arg(long, default_value_t = 1000)]
     clients: usize,
@@ -217,9 +223,9 @@ pub(crate) struct StormArguments {
     seconds: f64,
 }
 
-pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
-    let scratch = Scratch::new(None, "loadtest-storm")?;
-    let all = arguments.servers.all(&scratch).await?;
+pub(crate) async fn run_storm(arguments: StormArguments) -> anyhow::Result<()> {
+    let scratch = ScratchDir::new(None, "loadtest-storm")?;
+    let all = arguments.servers.start_all(&scratch).await?;
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for tested in &all {
@@ -233,7 +239,7 @@ pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
             };
             let figures = storming::run(&plan).await?;
             missing += figures.missing;
-            arguments.servers.print_figures(&figures)?;
+            arguments.servers.print_results(&figures)?;
         }
     }
     anyhow::ensure!(
@@ -246,7 +252,7 @@ pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
 #[derive(Debug, Args)]
 pub(crate) struct FillArguments {
     #[command(flatten)]
-    servers: Servers,
+    servers: ServerArguments,
     /// Total number of instances.
     #[arg(long, default_value_t = 100_000)]
     instances: u32,
@@ -265,17 +271,17 @@ pub(crate) struct FillArguments {
 }
 
 /// Starts the servers sequentially, each with an empty data directory, since memory is measured.
-pub(crate) async fn fill(arguments: FillArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_fill(arguments: FillArguments) -> anyhow::Result<()> {
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for over in &arguments.over {
             let Some(comparison) = arguments.servers.comparison()? else {
-                missing += fill_one(&arguments, *over, arguments.servers.named()).await?;
+                missing += fill_one(&arguments, *over, arguments.servers.running_server()).await?;
                 continue;
             };
             for peer in &comparison.peers {
-                let scratch = Scratch::new(None, "loadtest-fill")?;
-                let tested = TestedServer::of(RunningServer::start(peer, scratch.path()).await?);
+                let scratch = ScratchDir::new(None, "loadtest-fill")?;
+                let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
                 missing += fill_one(&arguments, *over, tested).await?;
             }
         }
@@ -310,22 +316,22 @@ async fn fill_one(
         running.check_alive()?;
     }
     let figures = full.finish();
-    arguments.servers.print_figures(&figures)?;
+    arguments.servers.print_results(&figures)?;
     Ok(figures.missing)
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct SpreadArguments {
+pub(crate) struct PropagationArguments {
     #[command(flatten)]
-    servers: Servers,
+    servers: ServerArguments,
     /// Number of registrations.
     #[arg(long, default_value_t = 300)]
     registrations: u32,
 }
 
-pub(crate) async fn spread(arguments: SpreadArguments) -> anyhow::Result<()> {
-    let scratch = Scratch::new(None, "loadtest-spread")?;
-    let mut all = arguments.servers.all(&scratch).await?;
+pub(crate) async fn run_propagation(arguments: PropagationArguments) -> anyhow::Result<()> {
+    let scratch = ScratchDir::new(None, "loadtest-spread")?;
+    let mut all = arguments.servers.start_all(&scratch).await?;
     // A comparison file may contain single nodes, which cannot be measured here.
     all.retain(|tested| tested.addresses.len() > 1);
     anyhow::ensure!(!all.is_empty(), "none of the servers is a cluster");
@@ -339,7 +345,7 @@ pub(crate) async fn spread(arguments: SpreadArguments) -> anyhow::Result<()> {
             })
             .await?;
             missing += figures.missing.0 + figures.missing.1;
-            arguments.servers.print_figures(&figures)?;
+            arguments.servers.print_results(&figures)?;
         }
     }
     anyhow::ensure!(missing == 0, "registrations that a node did not see: {missing}");

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::http::{Connection, encode, write_form, write_request};
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
-use crate::run::{CONFIGS, Check};
+use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// Maximum time from a server's start until it returns acknowledged data. Java needs up to a minute.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -36,7 +36,7 @@ pub struct Peer {
     pub nodes: Vec<Node>,
     /// How thoroughly the server's responses are checked. `length` is for the minimal baseline server.
     #[serde(default = "default_check")]
-    pub check: Check,
+    pub check: VerificationLevel,
     /// Name of the metric with the number of syncs, if it has one.
     #[serde(default)]
     pub sync_metric: String,
@@ -57,8 +57,8 @@ pub struct Node {
     pub environment: BTreeMap<String, String>,
 }
 
-fn default_check() -> Check {
-    Check::Content
+fn default_check() -> VerificationLevel {
+    VerificationLevel::Content
 }
 
 /// A started server. Its processes are killed on drop.
@@ -99,7 +99,7 @@ impl RunningServer {
     }
 
     async fn start_once(peer: &Peer, directory: &Path) -> anyhow::Result<Self> {
-        let ports = ports::pairs(peer.nodes.len() * 2)?;
+        let ports = ports::free_port_pairs(peer.nodes.len() * 2)?;
         let http: Vec<u16> = ports.iter().copied().step_by(2).collect();
         let mut running = Self {
             peer: peer.clone(),
@@ -197,7 +197,7 @@ fn expand_placeholders(text: &str, number: usize, http: &[u16], spare: u16, dire
 /// fails, which is called before each attempt.
 pub async fn wait_until_serving(
     address: &str,
-    check: Check,
+    check: VerificationLevel,
     mut alive: impl FnMut() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let deadline = Instant::now() + START_TIMEOUT;
@@ -223,7 +223,7 @@ pub async fn wait_until_serving(
 }
 
 /// Publishes one config and reads it back, since r-nacos may acknowledge writes and not return them.
-async fn probe_readiness(address: &str, check: Check) -> anyhow::Result<()> {
+async fn probe_readiness(address: &str, check: VerificationLevel) -> anyhow::Result<()> {
     let mut connection = Connection::open(address.parse()?).await?;
     let mut request = Vec::new();
     let form = encode(&[
@@ -231,7 +231,7 @@ async fn probe_readiness(address: &str, check: Check) -> anyhow::Result<()> {
         ("group", "loadtest"),
         ("content", "here"),
     ]);
-    write_form(&mut request, "POST", address, CONFIGS, form.as_bytes());
+    write_form(&mut request, "POST", address, CONFIGS_PATH, form.as_bytes());
     let answer = connection.exchange(&request).await?;
     anyhow::ensure!(
         answer.status == 200 && answer.body == b"true",
@@ -240,9 +240,9 @@ async fn probe_readiness(address: &str, check: Check) -> anyhow::Result<()> {
         answer.text()
     );
     let query = encode(&[("dataId", "loadtest.probe"), ("group", "loadtest")]);
-    write_request(&mut request, "GET", address, &format!("{CONFIGS}?{query}"));
+    write_request(&mut request, "GET", address, &format!("{CONFIGS_PATH}?{query}"));
     let answer = connection.exchange(&request).await?;
-    let right = check == Check::Length || answer.body == b"here";
+    let right = check == VerificationLevel::Length || answer.body == b"here";
     if answer.status == 200 && right {
         return Ok(());
     }

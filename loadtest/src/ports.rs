@@ -9,21 +9,21 @@ pub const GRPC_OFFSET: u16 = 1000;
 
 /// Ranges of the HTTP ports, in thousands; the gRPC ports are in the odd thousands between them. All are below 32768,
 /// where the kernel's ephemeral port range begins, so no client connection takes them.
-const THOUSANDS: [u16; 5] = [20, 22, 24, 26, 28];
+const PORT_RANGE_THOUSANDS: [u16; 5] = [20, 22, 24, 26, 28];
 
 /// Number of ports that were tried in this process.
-static TRIED: AtomicUsize = AtomicUsize::new(0);
+static TRIED_PORT_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 /// Returns `count` HTTP ports that are free at the moment, together with their gRPC ports.
 ///
 /// A port appears free until its server has started. Each search therefore continues where the last one ended, and the
 /// first starts at an offset derived from the process ID, which keeps concurrent runs apart. Fails if no port is left.
-pub fn pairs(count: usize) -> io::Result<Vec<u16>> {
-    let total = THOUSANDS.len() * 1000;
+pub fn free_port_pairs(count: usize) -> io::Result<Vec<u16>> {
+    let total = PORT_RANGE_THOUSANDS.len() * 1000;
     let skip = (std::process::id() as usize).wrapping_mul(37) % total;
     let next = || {
-        let place = (skip + TRIED.fetch_add(1, Ordering::Relaxed)) % total;
-        THOUSANDS[place / 1000] * 1000 + (place % 1000) as u16
+        let place = (skip + TRIED_PORT_COUNT.fetch_add(1, Ordering::Relaxed)) % total;
+        PORT_RANGE_THOUSANDS[place / 1000] * 1000 + (place % 1000) as u16
     };
     let found: Vec<u16> = std::iter::repeat_with(next)
         .take(total)
@@ -51,14 +51,17 @@ mod tests {
 
     #[test]
     fn pair_with_used_port_is_not_free() {
-        let first = pairs(1).expect("free ports")[0];
+        let first = free_port_pairs(1).expect("free ports")[0];
         let _grpc = TcpListener::bind((Ipv4Addr::LOCALHOST, first + GRPC_OFFSET)).expect("was free");
         assert!(!pair_is_free(first));
     }
 
     #[test]
     fn pair_is_allocated_once() {
-        let (first, more) = (pairs(1).expect("free ports")[0], pairs(3).expect("free ports"));
+        let (first, more) = (
+            free_port_pairs(1).expect("free ports")[0],
+            free_port_pairs(3).expect("free ports"),
+        );
         assert!(!more.contains(&first), "{first} in {more:?}");
         assert_eq!(more.len(), 3);
     }

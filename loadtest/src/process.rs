@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal};
 
 /// Interval at which a condition is checked while waiting for it.
-const POLL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A program to be started.
 #[derive(Debug, Clone)]
@@ -124,10 +124,10 @@ impl Child {
         self.inner.wait()
     }
 
-    /// Sends SIGTERM and waits for at most `patience`. Returns `None` if the child has not exited by then.
-    pub fn terminate(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
+    /// Sends SIGTERM and waits for at most `timeout`. Returns `None` if the child has not exited by then.
+    pub fn terminate(&mut self, timeout: Duration) -> io::Result<Option<ExitStatus>> {
         self.signal(Signal::TERM)?;
-        self.wait_for(patience)
+        self.wait_with_timeout(timeout)
     }
 
     /// Returns the exit status if the child has exited.
@@ -135,9 +135,9 @@ impl Child {
         self.inner.try_wait()
     }
 
-    /// Waits up to `patience` for the child to exit. This blocks the thread.
-    pub fn wait_for(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
-        let deadline = Instant::now() + patience;
+    /// Waits up to `timeout` for the child to exit. This blocks the thread.
+    pub fn wait_with_timeout(&mut self, timeout: Duration) -> io::Result<Option<ExitStatus>> {
+        let deadline = Instant::now() + timeout;
         loop {
             if let Some(status) = self.inner.try_wait()? {
                 return Ok(Some(status));
@@ -145,7 +145,7 @@ impl Child {
             if Instant::now() >= deadline {
                 return Ok(None);
             }
-            std::thread::sleep(POLL);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -178,12 +178,12 @@ pub fn describe(status: ExitStatus) -> String {
 
 /// A scratch directory in `parent`, or in the system's temporary directory. It is deleted on drop, unless it is kept.
 #[derive(Debug)]
-pub struct Scratch {
+pub struct ScratchDir {
     path: PathBuf,
     kept: bool,
 }
 
-impl Scratch {
+impl ScratchDir {
     /// Creates `<parent>/<name>-<process id>-<number>`.
     pub fn new(parent: Option<&Path>, name: &str) -> io::Result<Self> {
         let parent = parent.map_or_else(std::env::temp_dir, Path::to_path_buf);
@@ -219,7 +219,7 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
         if !self.kept {
             let _ = fs::remove_dir_all(&self.path);
@@ -236,7 +236,7 @@ pub fn truncate(path: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn shell(scratch: &Scratch, script: &str) -> Program {
+    fn shell(scratch: &ScratchDir, script: &str) -> Program {
         Program {
             path: "/bin/sh".into(),
             arguments: vec!["-c".into(), script.into()],
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn dropping_child_kills_process_group() {
-        let scratch = Scratch::new(None, "loadtest-process").expect("scratch");
+        let scratch = ScratchDir::new(None, "loadtest-process").expect("scratch");
         let child = shell(&scratch, "sleep 600 & echo $!; wait")
             .start()
             .expect("starts");
@@ -276,10 +276,10 @@ mod tests {
 
     #[test]
     fn output_excludes_earlier_starts() {
-        let scratch = Scratch::new(None, "loadtest-process").expect("scratch");
+        let scratch = ScratchDir::new(None, "loadtest-process").expect("scratch");
         let mut first = shell(&scratch, "echo $GREETING; exit 3").start().expect("starts");
         let status = first
-            .wait_for(Duration::from_secs(10))
+            .wait_with_timeout(Duration::from_secs(10))
             .expect("waits")
             .expect("ends");
         assert_eq!(
@@ -288,7 +288,7 @@ mod tests {
         );
         let mut second = shell(&scratch, "echo again").start().expect("starts");
         second
-            .wait_for(Duration::from_secs(10))
+            .wait_with_timeout(Duration::from_secs(10))
             .expect("waits")
             .expect("ends");
         assert_eq!(second.output(), "again\n");

@@ -36,7 +36,7 @@ impl Usage {
 pub fn usage(pids: &[u32]) -> io::Result<Usage> {
     let mut sum = Usage::default();
     for pid in pids {
-        let one = usage_of(*pid)?;
+        let one = process_usage(*pid)?;
         sum.cpu += one.cpu;
         sum.rss_bytes += one.rss_bytes;
         sum.rss_peak_bytes += one.rss_peak_bytes;
@@ -45,15 +45,16 @@ pub fn usage(pids: &[u32]) -> io::Result<Usage> {
     Ok(sum)
 }
 
-fn usage_of(pid: u32) -> io::Result<Usage> {
+fn process_usage(pid: u32) -> io::Result<Usage> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let io_text = fs::read_to_string(format!("/proc/{pid}/io"))?;
     Ok(Usage {
-        cpu: cpu(&stat).ok_or_else(|| unreadable("stat"))?,
-        rss_bytes: line_number(&status, "VmRSS:").unwrap_or(0) * 1024,
-        rss_peak_bytes: line_number(&status, "VmHWM:").unwrap_or(0) * 1024,
-        written_bytes: line_number(&io_text, "write_bytes:").ok_or_else(|| unreadable("io"))?,
+        cpu: parse_cpu_time(&stat).ok_or_else(|| unreadable_file_error("stat"))?,
+        rss_bytes: parse_named_number(&status, "VmRSS:").unwrap_or(0) * 1024,
+        rss_peak_bytes: parse_named_number(&status, "VmHWM:").unwrap_or(0) * 1024,
+        written_bytes: parse_named_number(&io_text, "write_bytes:")
+            .ok_or_else(|| unreadable_file_error("io"))?,
     })
 }
 
@@ -62,14 +63,14 @@ fn usage_of(pid: u32) -> io::Result<Usage> {
 pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
     let of = |pid: &u32| {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-        Ok(line_number(&status, "RssAnon:").ok_or_else(|| unreadable("status"))? * 1024)
+        Ok(parse_named_number(&status, "RssAnon:").ok_or_else(|| unreadable_file_error("status"))? * 1024)
     };
     pids.iter().map(of).sum()
 }
 
 /// CPU time of the existing threads of a process by name. Threads whose names differ only by a final number are added
 /// up.
-pub fn threads(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
+pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     let mut found = BTreeMap::<String, Duration>::new();
     for task in fs::read_dir(format!("/proc/{pid}/task"))? {
         let path = task?.path();
@@ -92,7 +93,7 @@ pub fn threads(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     Ok(found)
 }
 
-fn unreadable(file: &str) -> io::Error {
+fn unreadable_file_error(file: &str) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
         format!("/proc/<pid>/{file} has no such field"),
@@ -101,7 +102,7 @@ fn unreadable(file: &str) -> io::Error {
 
 /// Parses the CPU time from fields 14 and 15 of `/proc/<pid>/stat`. They are counted after the command name, which may
 /// contain spaces and parentheses.
-fn cpu(stat: &str) -> Option<Duration> {
+fn parse_cpu_time(stat: &str) -> Option<Duration> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_ascii_whitespace().skip(11);
     let user: u64 = fields.next()?.parse().ok()?;
@@ -112,7 +113,7 @@ fn cpu(stat: &str) -> Option<Duration> {
     ))
 }
 
-fn line_number(text: &str, name: &str) -> Option<u64> {
+fn parse_named_number(text: &str, name: &str) -> Option<u64> {
     text.lines()
         .find_map(|line| line.strip_prefix(name))?
         .split_ascii_whitespace()
@@ -127,7 +128,7 @@ pub fn load_average() -> io::Result<f64> {
     text.split_ascii_whitespace()
         .next()
         .and_then(|first| first.parse().ok())
-        .ok_or_else(|| unreadable("loadavg"))
+        .ok_or_else(|| unreadable_file_error("loadavg"))
 }
 
 #[cfg(test)]
@@ -155,7 +156,7 @@ mod tests {
     fn spaces_in_command_name_do_not_shift_fields() {
         let line = "7 (a) b) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0";
         assert_eq!(
-            cpu(line),
+            parse_cpu_time(line),
             Some(
                 Duration::from_secs(200)
                     / u32::try_from(rustix::param::clock_ticks_per_second()).expect("small")

@@ -10,7 +10,7 @@ use hdrhistogram::Histogram;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::content::{ContentGenerator, SeededRng};
-use crate::figures::{Errors, Figures, Latency, ResourceUsage, histogram, record};
+use crate::figures::{Errors, Latency, ResourceUsage, RunResults, histogram, record};
 use crate::grpc::{self, CallError};
 use crate::grpc_work::{Expected, GrpcConnection};
 use crate::http::{Connection, ExchangeError, encode, push_pair, write_form, write_request};
@@ -18,10 +18,10 @@ use crate::metrics::metric;
 use crate::naming::work::{self as naming, NamingClientState};
 use crate::procfs;
 use crate::stored::{publish_all, read_back};
-pub use crate::work::{Check, Workload};
+pub use crate::work::{VerificationLevel, Workload};
 
 /// Path of config publish and get on every Nacos-compatible server.
-pub const CONFIGS: &str = "/nacos/v1/cs/configs";
+pub const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 /// Timeout of a request.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,7 +54,7 @@ pub struct Plan {
     /// Requests per second of an open loop, for all connections together; `None` for a closed loop.
     pub rate: Option<f64>,
     /// How thoroughly responses are checked.
-    pub check: Check,
+    pub check: VerificationLevel,
     /// Seed of the contents and of the choice of keys.
     pub seed: u64,
     /// Server processes whose CPU time and memory are reported; may be empty.
@@ -88,11 +88,11 @@ struct ConnectionStats {
 }
 
 /// Performs the run and returns its results. Fails only if the run is not possible at all. Wrong and missing responses
-/// are counted in [`Figures::errors`].
-pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
+/// are counted in [`RunResults::errors`].
+pub async fn run(plan: Plan) -> anyhow::Result<RunResults> {
     let addresses = resolve(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
-    if plan.work.is_read() && plan.check == Check::Content {
+    if plan.work.is_read() && plan.check == VerificationLevel::Content {
         publish_all(&plan, &addresses, &contents).await?;
     }
     if plan.work.is_grpc() {
@@ -101,7 +101,7 @@ pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
     // The prefilled instances exist only as long as their connections, so those are kept until the end.
     let _prepared = match plan.work.is_naming() {
         true => naming::prepare(&plan, &addresses).await?,
-        false => naming::Prepared::default(),
+        false => naming::PrefilledInstances::default(),
     };
     let start = Instant::now();
     let end = start + plan.warm_up + plan.duration;
@@ -131,18 +131,18 @@ pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
         tallies.push(client.await.context("a connection's task")?);
     }
     let mut lost = Errors::default();
-    if shared.plan.work.is_write() && shared.plan.check == Check::Content {
-        let acknowledged = acknowledged(&shared.plan, &tallies);
+    if shared.plan.work.is_write() && shared.plan.check == VerificationLevel::Content {
+        let acknowledged = acknowledged_versions(&shared.plan, &tallies);
         lost = read_back(&shared.plan, &shared.addresses, &shared.contents, &acknowledged).await?;
     }
-    if shared.plan.work.is_register() && shared.plan.check == Check::Content {
+    if shared.plan.work.is_register() && shared.plan.check == VerificationLevel::Content {
         let parts = tallies.iter().map(|tally| &tally.part);
         lost = naming::verify_registrations(&shared.plan, &shared.addresses, parts).await?;
     }
-    let figures = figures(&shared, &tallies, seconds, difference(before, after), lost);
+    let figures = build_results(&shared, &tallies, seconds, difference(before, after), lost);
     // The connections are closed first, which removes their instances.
     let parts = tallies.into_iter().map(|tally| tally.part).collect();
-    naming::clear(&shared.plan, &shared.addresses, parts).await?;
+    naming::remove_registered_instances(&shared.plan, &shared.addresses, parts).await?;
     Ok(figures)
 }
 
@@ -163,7 +163,7 @@ pub(crate) fn resolve(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
 }
 
 /// Last acknowledged version of each written key, if it is known.
-fn acknowledged(plan: &Plan, tallies: &[ConnectionStats]) -> Vec<(u32, u32)> {
+fn acknowledged_versions(plan: &Plan, tallies: &[ConnectionStats]) -> Vec<(u32, u32)> {
     let of_one = |(number, tally): (usize, &ConnectionStats)| -> Vec<(u32, u32)> {
         let versions = (0..).zip(&tally.acknowledged);
         versions
@@ -207,13 +207,13 @@ fn difference(before: ResourceUsage, after: ResourceUsage) -> ResourceUsage {
     }
 }
 
-fn figures(
+fn build_results(
     shared: &Shared,
     tallies: &[ConnectionStats],
     seconds: f64,
     spent: ResourceUsage,
     lost: Errors,
-) -> Figures {
+) -> RunResults {
     let mut all = histogram();
     let mut errors = Errors::default();
     let mut operations = 0;
@@ -227,7 +227,7 @@ fn figures(
     let plan = &shared.plan;
     #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
     let per_second = operations as f64 / seconds;
-    let mut figures = Figures {
+    let mut figures = RunResults {
         name: plan.name.clone(),
         work: plan.work.name(),
         connections: plan.connections,
@@ -237,7 +237,7 @@ fn figures(
         operations,
         errors,
         per_second,
-        latency_us: Latency::of(&all),
+        latency_us: Latency::from_histogram(&all),
         server_pids: plan.pids.clone(),
         server_cpu_us_per_op: None,
         generator_cpu_us_per_op: 0.0,
@@ -270,7 +270,7 @@ struct Client {
 impl Client {
     fn new(shared: Arc<Shared>, number: usize) -> Self {
         let node = number % shared.addresses.len();
-        let ring = ring_length(&shared.plan, number);
+        let ring = own_key_count(&shared.plan, number);
         Self {
             number,
             connection: None,
@@ -296,7 +296,7 @@ impl Client {
 
     async fn run(mut self) -> ConnectionStats {
         while let Some(due) = self.next_due().await {
-            let (key, version) = self.choose();
+            let (key, version) = self.choose_key_and_version();
             self.begun = self.begun.wrapping_add(1);
             let outcome = match timeout(REQUEST_TIMEOUT, self.send_once(key, version)).await {
                 Ok(outcome) => outcome,
@@ -342,7 +342,7 @@ impl Client {
         Some(Instant::now())
     }
 
-    fn choose(&mut self) -> (u32, u32) {
+    fn choose_key_and_version(&mut self) -> (u32, u32) {
         match self.shared.plan.work {
             Workload::Write | Workload::GrpcWrite => {
                 let ring = u32::try_from(self.tally.acknowledged.len()).unwrap_or(1).max(1);
@@ -365,7 +365,7 @@ impl Client {
         if plan.work.is_naming() {
             let sdk = self.line.sdk().await?;
             let roll = self.dice.next_u64() as u32;
-            return self.tally.part.over_grpc(sdk, self.begun, roll).await;
+            return self.tally.part.send_grpc_request(sdk, self.begun, roll).await;
         }
         self.content.clear();
         if plan.work.is_write() {
@@ -391,7 +391,7 @@ impl Client {
         if self
             .connection
             .as_ref()
-            .is_none_or(|connection| !connection.usable())
+            .is_none_or(|connection| !connection.is_usable())
         {
             self.connection = Some(
                 Connection::open(self.address)
@@ -405,7 +405,11 @@ impl Client {
         let Shared { plan, contents, .. } = &*self.shared;
         if plan.work.is_naming() {
             let roll = self.dice.next_u64() as u32;
-            return self.tally.part.over_http(connection, self.begun, roll).await;
+            return self
+                .tally
+                .part
+                .send_http_request(connection, self.begun, roll)
+                .await;
         }
         match plan.work.is_write() {
             true => {
@@ -420,16 +424,16 @@ impl Client {
                     &self.content,
                 );
                 let answer = connection.exchange(&self.request).await?;
-                expect(answer.status, answer.body, answer.body == b"true")
+                check_response(answer.status, answer.body, answer.body == b"true")
             }
             false => {
                 get_request(&mut self.request, &self.authority, plan, key);
                 let answer = connection.exchange(&self.request).await?;
                 let right = match plan.check {
-                    Check::Content => contents.matches(key, version, answer.body),
-                    Check::Length => answer.body.len() == plan.size,
+                    VerificationLevel::Content => contents.matches(key, version, answer.body),
+                    VerificationLevel::Length => answer.body.len() == plan.size,
                 };
-                expect(answer.status, answer.body, right)
+                check_response(answer.status, answer.body, right)
             }
         }
     }
@@ -502,7 +506,7 @@ impl From<ExchangeError> for OperationError {
     }
 }
 
-pub(crate) fn expect(status: u16, body: &[u8], right: bool) -> Result<(), OperationError> {
+pub(crate) fn check_response(status: u16, body: &[u8], right: bool) -> Result<(), OperationError> {
     let shown = || String::from_utf8_lossy(&body[..body.len().min(200)]).into_owned();
     match (status, right) {
         (200, true) => Ok(()),
@@ -515,7 +519,7 @@ pub(crate) fn expect(status: u16, body: &[u8], right: bool) -> Result<(), Operat
 }
 
 /// Number of keys that connection `number` writes round-robin: its part of all keys, at least one.
-fn ring_length(plan: &Plan, number: usize) -> usize {
+fn own_key_count(plan: &Plan, number: usize) -> usize {
     let keys = plan.keys.max(1) as usize;
     let connections = plan.connections.max(1);
     if number < keys % connections {
@@ -556,12 +560,12 @@ pub(crate) fn publish_request(
     push_pair(form, "dataId", data_id(plan, key).as_bytes());
     push_pair(form, "group", GROUP.as_bytes());
     push_pair(form, "content", content);
-    write_form(request, "POST", authority, CONFIGS, form);
+    write_form(request, "POST", authority, CONFIGS_PATH, form);
 }
 
 pub(crate) fn get_request(request: &mut Vec<u8>, authority: &str, plan: &Plan, key: u32) {
     let query = encode(&[("dataId", &data_id(plan, key)), ("group", GROUP)]);
-    write_request(request, "GET", authority, &format!("{CONFIGS}?{query}"));
+    write_request(request, "GET", authority, &format!("{CONFIGS_PATH}?{query}"));
 }
 
 #[cfg(test)]
@@ -577,7 +581,7 @@ impl Plan {
             size: 64,
             keys,
             rate: None,
-            check: Check::Content,
+            check: VerificationLevel::Content,
             seed: 1,
             pids: Vec::new(),
             sync_metric: "syncs".into(),
@@ -594,7 +598,7 @@ mod tests {
         for (connections, keys) in [(1, 1), (3, 10), (32, 1000), (7, 7), (8, 3)] {
             let plan = Plan::for_test(Workload::Write, connections, keys);
             let mut all: Vec<u32> = (0..connections)
-                .flat_map(|number| (0..ring_length(&plan, number)).map(move |place| (number, place)))
+                .flat_map(|number| (0..own_key_count(&plan, number)).map(move |place| (number, place)))
                 .map(|(number, place)| own_key(&plan, number, u32::try_from(place).expect("small")))
                 .collect();
             all.sort_unstable();

@@ -15,12 +15,12 @@ use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::content::SeededRng;
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::procfs::{self, Usage};
 use crate::run::resolve;
 
 /// Number of connections that are opened concurrently. It is below the listen backlog of every server.
-const OPENING_MAX: usize = 64;
+const CONCURRENT_CONNECTS_MAX: usize = 64;
 
 /// Timeout to open a connection, and of a heartbeat.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,10 +33,10 @@ pub(crate) const EXTRA_FILE_DESCRIPTORS: u64 = 64;
 pub async fn open_many(
     count: usize,
     http: &[SocketAddr],
-    on_push: &dyn Fn(usize) -> OnPush,
+    on_push: &dyn Fn(usize) -> PushHandler,
 ) -> anyhow::Result<Vec<Sdk>> {
     raise_open_file_limit(count as u64 + EXTRA_FILE_DESCRIPTORS)?;
-    let permits = Arc::new(Semaphore::new(OPENING_MAX));
+    let permits = Arc::new(Semaphore::new(CONCURRENT_CONNECTS_MAX));
     let mut opening = JoinSet::new();
     for (number, address) in http.iter().cycle().take(count).enumerate() {
         let (permits, address, on_push) = (Arc::clone(&permits), grpc_address(*address), on_push(number));
@@ -99,7 +99,7 @@ pub struct IdlePlan {
 
 /// State of the run at one moment. Counts begin with the run.
 #[derive(Debug, Clone, Serialize)]
-pub struct IdleFigures {
+pub struct IdleReport {
     /// Name of the server.
     pub name: String,
     /// Seconds since all connections were open.
@@ -122,10 +122,10 @@ pub struct IdleFigures {
     pub server_cpu_percent: Option<f64>,
 }
 
-impl IdleFigures {
+impl IdleReport {
     /// Renders the report as one line of text.
     #[must_use]
-    pub fn line(&self) -> String {
+    pub fn summary_line(&self) -> String {
         let optional = |value: Option<f64>, unit: &str| {
             value.map_or_else(String::new, |value| format!("  {value:.1} {unit}"))
         };
@@ -150,7 +150,10 @@ impl IdleFigures {
 }
 
 /// Opens the connections, holds them, and calls `tell` with each report. Returns the last report.
-pub async fn idle(plan: &IdlePlan, mut tell: impl FnMut(&IdleFigures)) -> anyhow::Result<IdleFigures> {
+pub async fn hold_idle_connections(
+    plan: &IdlePlan,
+    mut tell: impl FnMut(&IdleReport),
+) -> anyhow::Result<IdleReport> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
     let empty = procfs::usage(&plan.pids)?.rss_bytes;
@@ -161,7 +164,7 @@ pub async fn idle(plan: &IdlePlan, mut tell: impl FnMut(&IdleFigures)) -> anyhow
     let end = begin + plan.duration;
     let (mut usage, mut reported) = (procfs::usage(&plan.pids)?, begin);
     loop {
-        let churn = held.churn_due(begin);
+        let churn = held.next_churn_time(begin);
         let report = (reported + plan.report).min(end);
         if churn < report {
             sleep_until(churn).await;
@@ -170,7 +173,7 @@ pub async fn idle(plan: &IdlePlan, mut tell: impl FnMut(&IdleFigures)) -> anyhow
         }
         sleep_until(report).await;
         let now = procfs::usage(&plan.pids)?;
-        let figures = held.figures(begin, now, empty, now.since(usage).cpu, reported.elapsed());
+        let figures = held.build_report(begin, now, empty, now.since(usage).cpu, reported.elapsed());
         tell(&figures);
         (usage, reported) = (now, Instant::now());
         if reported >= end {
@@ -221,7 +224,7 @@ impl<'p> IdleConnections<'p> {
         // First heartbeats are distributed over one interval, as if the clients had started one by one.
         let beat_ms = u64::try_from(plan.beat.as_millis()).unwrap_or(u64::MAX);
         for sdk in open {
-            let first = Duration::from_millis(held.dice.between(0, beat_ms));
+            let first = Duration::from_millis(held.dice.next_in_range(0, beat_ms));
             let task = held.hold(sdk, first);
             held.clients.push(task);
         }
@@ -234,7 +237,7 @@ impl<'p> IdleConnections<'p> {
     }
 
     /// Time of the next replacement; far in the future if there is none.
-    fn churn_due(&self, begin: Instant) -> Instant {
+    fn next_churn_time(&self, begin: Instant) -> Instant {
         let rate = self.plan.churn_per_second;
         if rate <= 0.0 || self.clients.is_empty() {
             return begin + 2 * self.plan.duration + Duration::from_secs(1);
@@ -246,7 +249,7 @@ impl<'p> IdleConnections<'p> {
     async fn replace_one(&mut self, http: &[SocketAddr]) {
         // Reap finished tasks, since the set would otherwise grow with every replacement.
         while self.tasks.try_join_next().is_some() {}
-        let number = self.dice.below(self.clients.len());
+        let number = self.dice.next_below(self.clients.len());
         self.clients[number].abort();
         self.churned += 1;
         let opened = Sdk::open(grpc_address(http[number % http.len()]), ignore_pushes());
@@ -256,14 +259,14 @@ impl<'p> IdleConnections<'p> {
         }
     }
 
-    fn figures(
+    fn build_report(
         &self,
         begin: Instant,
         usage: Usage,
         empty_bytes: u64,
         spent: Duration,
         since: Duration,
-    ) -> IdleFigures {
+    ) -> IdleReport {
         let known = |value: f64| (!self.plan.pids.is_empty()).then_some(value);
         #[expect(clippy::cast_precision_loss, reason = "bytes and counts stay far below 2^52")]
         let (rss, empty, clients) = (
@@ -271,14 +274,14 @@ impl<'p> IdleConnections<'p> {
             empty_bytes as f64,
             self.plan.clients.max(1) as f64,
         );
-        IdleFigures {
+        IdleReport {
             name: self.plan.name.clone(),
             seconds: begin.elapsed().as_secs_f64(),
             clients: self.plan.clients,
             churned: self.churned,
             beats: self.found.beats.load(Ordering::Relaxed),
             errors: self.found.errors.load(Ordering::Relaxed),
-            beat_us: Latency::of(&self.found.latencies()),
+            beat_us: Latency::from_histogram(&self.found.latencies()),
             server_rss_mib: known(rss / 1_048_576.0),
             server_kib_per_client: known((rss - empty) / 1024.0 / clients),
             server_cpu_percent: known(spent.as_secs_f64() / since.as_secs_f64().max(1e-3) * 100.0),
@@ -303,7 +306,7 @@ async fn heartbeat_loop(mut sdk: Sdk, first: Duration, beat: Duration, found: Ar
         } else {
             found.errors.fetch_add(1, Ordering::Relaxed);
         }
-        if !sdk.usable() {
+        if !sdk.is_usable() {
             return;
         }
     }

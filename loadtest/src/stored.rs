@@ -29,7 +29,7 @@ pub(crate) async fn publish_all(
             .await
             .with_context(|| format!("failed to connect to {address}"))?;
         for key in last.clone() {
-            let found = find(plan, contents, *address, &mut connection, key, 0).await?;
+            let found = wait_for_version(plan, contents, *address, &mut connection, key, 0).await?;
             anyhow::ensure!(
                 found,
                 "{address} does not serve what was published before the run (key {key})"
@@ -100,7 +100,7 @@ pub(crate) async fn read_back(
                 .await
                 .with_context(|| format!("failed to connect to {address}"))?;
             for (key, version) in acknowledged.iter().skip(helper).step_by(SETUP_CONNECTIONS) {
-                if !find(plan, contents, *address, &mut connection, *key, *version).await? {
+                if !wait_for_version(plan, contents, *address, &mut connection, *key, *version).await? {
                     missing.push((*key, *version));
                 }
             }
@@ -120,7 +120,7 @@ pub(crate) async fn read_back(
 }
 
 /// True if the address returns this version of this key within [`CATCH_UP_TIMEOUT`].
-async fn find(
+async fn wait_for_version(
     plan: &Plan,
     contents: &ContentGenerator,
     address: SocketAddr,

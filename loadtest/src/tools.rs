@@ -31,7 +31,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parameters of a run.
 #[derive(Debug, Clone)]
-pub struct ToolsPlan {
+pub struct McpPollingPlan {
     /// HTTP `host:port` of each node. Clients are distributed over all nodes.
     pub addresses: Vec<String>,
     /// Number of MCP servers, assigned to the clients round-robin.
@@ -50,7 +50,7 @@ pub struct ToolsPlan {
 
 /// Results of a run.
 #[derive(Debug, Clone, Serialize)]
-pub struct ToolsFigures {
+pub struct McpPollingResults {
     /// Number of MCP servers.
     pub servers: usize,
     /// Time taken to release the MCP servers, in seconds.
@@ -69,10 +69,10 @@ pub struct ToolsFigures {
     pub server_rss_mib: f64,
 }
 
-impl ToolsFigures {
+impl McpPollingResults {
     /// Renders the results as one line of text.
     #[must_use]
-    pub fn line(&self) -> String {
+    pub fn summary_line(&self) -> String {
         format!(
             "{} MCP servers released in {:.1} s; {} clients: {:.0} responses/s, p50 {} p99 {} µs, {:.1} % CPU, {:.0} \
              MiB RSS, {} errors",
@@ -99,12 +99,12 @@ struct QueryStats {
 ///
 /// # Errors
 /// Fails if an MCP server cannot be released, or a client cannot connect.
-pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
+pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPollingResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
-    let begun = Instant::now();
+    let started = Instant::now();
     release_all(plan, &http).await?;
-    let release_seconds = begun.elapsed().as_secs_f64();
+    let release_seconds = started.elapsed().as_secs_f64();
 
     let found = Arc::new(QueryStats {
         answers: AtomicU64::new(0),
@@ -129,9 +129,9 @@ pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
     let seconds = from.elapsed().as_secs_f64();
     let after = procfs::usage(&plan.pids)?;
     let answers = found.answers.load(Ordering::Relaxed) - answers;
-    let latency_us = Latency::of(&found.latencies.lock().unwrap_or_else(PoisonError::into_inner));
+    let latency_us = Latency::from_histogram(&found.latencies.lock().unwrap_or_else(PoisonError::into_inner));
     #[expect(clippy::cast_precision_loss, reason = "bytes and counts stay far below 2^52")]
-    Ok(ToolsFigures {
+    Ok(McpPollingResults {
         servers: plan.servers,
         release_seconds,
         clients: plan.clients,
@@ -147,7 +147,7 @@ fn name(number: usize) -> String {
     format!("server-{number}")
 }
 
-async fn release_all(plan: &ToolsPlan, http: &[SocketAddr]) -> anyhow::Result<()> {
+async fn release_all(plan: &McpPollingPlan, http: &[SocketAddr]) -> anyhow::Result<()> {
     let mut releasing = JoinSet::new();
     for part in 0..RELEASE_CONNECTIONS {
         let (address, servers, tools) = (grpc_address(http[part % http.len()]), plan.servers, plan.tools);
@@ -202,7 +202,7 @@ async fn poll_loop(mut sdk: Sdk, name: String, first: Instant, interval: Duratio
         ..QueryMcpServerRequest::default()
     };
     let mut due = interval_at(first, interval);
-    while sdk.usable() {
+    while sdk.is_usable() {
         due.tick().await;
         let asked = Instant::now();
         let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await;

@@ -15,7 +15,7 @@ impl Traffic {
     /// Measures the connections between these processes. Returns `None` if `ss` is missing, or with fewer than two
     /// processes.
     #[must_use]
-    pub fn between(pids: &[u32]) -> Option<Self> {
+    pub fn measure_between_processes(pids: &[u32]) -> Option<Self> {
         if pids.len() < 2 {
             return None;
         }
@@ -37,7 +37,7 @@ impl Traffic {
 
     /// Bytes sent since `before`. Connections that have closed in the meantime are not included.
     #[must_use]
-    pub fn since(&self, before: &Self) -> u64 {
+    pub fn bytes_since(&self, before: &Self) -> u64 {
         let grown = self.0.iter().map(|(ends, bytes)| {
             let earlier = before.0.get(ends).copied().unwrap_or(0);
             bytes.saturating_sub(earlier)
@@ -72,7 +72,7 @@ fn parse_socket_line(line: &str, pids: &[u32]) -> Option<((SocketAddr, SocketAdd
 mod tests {
     use super::*;
 
-    const LINES: &str = "\
+    const SAMPLE_SS_OUTPUT: &str = "\
 ESTAB 0 0 127.0.0.1:100 127.0.0.1:200 users:((\"a\",pid=1,fd=5)) cubic bytes_sent:70 bytes_acked:70\n\
 ESTAB 0 0 127.0.0.1:200 127.0.0.1:100 users:((\"b\",pid=2,fd=6)) cubic bytes_sent:30 bytes_acked:30\n\
 ESTAB 0 0 127.0.0.1:100 127.0.0.1:300 users:((\"a\",pid=1,fd=7)) cubic bytes_sent:5000\n\
@@ -81,10 +81,13 @@ ESTAB 0 0 127.0.0.1:300 127.0.0.1:100 users:((\"client\",pid=9,fd=7)) cubic byte
     #[test]
     fn only_peer_connections_count_once_per_end() {
         let none = Traffic::default();
-        let now = Traffic::read(LINES, &[1, 2]);
-        assert_eq!(now.since(&none), 100);
-        assert_eq!(now.since(&now), 0);
-        let later = Traffic::read(&LINES.replace("bytes_sent:30", "bytes_sent:80"), &[1, 2]);
-        assert_eq!(later.since(&now), 50);
+        let now = Traffic::read(SAMPLE_SS_OUTPUT, &[1, 2]);
+        assert_eq!(now.bytes_since(&none), 100);
+        assert_eq!(now.bytes_since(&now), 0);
+        let later = Traffic::read(
+            &SAMPLE_SS_OUTPUT.replace("bytes_sent:30", "bytes_sent:80"),
+            &[1, 2],
+        );
+        assert_eq!(later.bytes_since(&now), 50);
     }
 }

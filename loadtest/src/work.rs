@@ -81,7 +81,7 @@ impl Workload {
 /// How thoroughly the responses to reads are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Check {
+pub enum VerificationLevel {
     /// Check every byte or instance, and verify acknowledged writes on every address after the run.
     Content,
     /// Check only the status and the length or number of instances. For the baseline server (`floor`), which stores no

@@ -131,7 +131,7 @@ impl FrameDecoder {
 
     fn decode_frame(&mut self) -> Result<Option<Frame>, FrameError> {
         if self.partial.is_empty() {
-            let Some((compressed, length)) = prefix(&self.rest, self.message_bytes_max)? else {
+            let Some((compressed, length)) = parse_prefix(&self.rest, self.message_bytes_max)? else {
                 return Ok(self.fill_partial(PREFIX_BYTES));
             };
             if self.rest.len() < PREFIX_BYTES + length {
@@ -142,7 +142,7 @@ impl FrameDecoder {
             return Ok(Some(Frame { compressed, message }));
         }
         self.fill_partial(PREFIX_BYTES);
-        let Some((compressed, length)) = prefix(&self.partial, self.message_bytes_max)? else {
+        let Some((compressed, length)) = parse_prefix(&self.partial, self.message_bytes_max)? else {
             return Ok(None);
         };
         self.fill_partial(PREFIX_BYTES + length);
@@ -169,7 +169,7 @@ impl FrameDecoder {
 
 /// Parses the prefix of a message. Returns `None` if `bytes` has fewer than five bytes; even then an invalid first
 /// byte is an error.
-fn prefix(bytes: &[u8], message_bytes_max: usize) -> Result<Option<(bool, usize)>, FrameError> {
+fn parse_prefix(bytes: &[u8], message_bytes_max: usize) -> Result<Option<(bool, usize)>, FrameError> {
     let Some((&flag, rest)) = bytes.split_first() else {
         return Ok(None);
     };

@@ -43,8 +43,8 @@ pub mod wire {
 
 pub use message::{Message, Response, Text, TextMap};
 pub use payload::{
-    HEADERS_MAX, Payload, PayloadError, ReadError, frame, frame_around, frame_as, frame_with, frame_without,
-    payload, read, request_frame, request_payload,
+    HEADERS_MAX, Payload, PayloadError, ReadError, frame, frame_head_and_tail, frame_parts_with_shared_json,
+    frame_with_rendered_field, frame_with_type_name, payload, read, request_frame, request_payload,
 };
 pub use value::{Json, LIST_ITEMS_MAX, MAP_ENTRIES_MAX};
 
@@ -69,7 +69,7 @@ pub mod code {
     /// changed.
     pub const BAD_PARAMETER: i32 = 400;
     /// The user does not have the required permission.
-    pub const NO_RIGHT: i32 = 403;
+    pub const PERMISSION_DENIED: i32 = 403;
     /// Any other error, including a failed compare-and-set.
     pub const FAILED: i32 = 500;
     /// The body does not match its type, or this client may not send it.

@@ -21,21 +21,18 @@ const HEADER: &str =
 #[test]
 fn checked_in_code_matches_proto_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let folder = root.join("src/generated");
+    let dir = root.join("src/generated");
     let fresh = generate(root);
     if std::env::var_os("REWRITE").is_some() {
-        fs::create_dir_all(&folder).expect("create the folder");
-        for stale in rust_files(&folder)
-            .keys()
-            .filter(|name| !fresh.contains_key(*name))
-        {
-            fs::remove_file(folder.join(stale)).expect("remove a stale file");
+        fs::create_dir_all(&dir).expect("create the folder");
+        for stale in rust_files(&dir).keys().filter(|name| !fresh.contains_key(*name)) {
+            fs::remove_file(dir.join(stale)).expect("remove a stale file");
         }
         for (name, text) in &fresh {
-            fs::write(folder.join(name), text).expect("write a generated file");
+            fs::write(dir.join(name), text).expect("write a generated file");
         }
     }
-    let checked_in = rust_files(&folder);
+    let checked_in = rust_files(&dir);
     let names: Vec<_> = fresh.keys().collect();
     assert_eq!(
         checked_in.keys().collect::<Vec<_>>(),
@@ -83,8 +80,8 @@ fn proto_files(root: &Path) -> Vec<PathBuf> {
     paths
 }
 
-fn rust_files(folder: &Path) -> BTreeMap<String, String> {
-    let entries = fs::read_dir(folder).expect("a folder of generated files");
+fn rust_files(dir: &Path) -> BTreeMap<String, String> {
+    let entries = fs::read_dir(dir).expect("a folder of generated files");
     entries
         .map(|entry| entry.expect("a folder entry").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "rs"))

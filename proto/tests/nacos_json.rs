@@ -6,7 +6,7 @@ use proto::nacos::remote::*;
 use proto::nacos::{LIST_ITEMS_MAX, MAP_ENTRIES_MAX, Message, Response, read};
 use serde_json::{Value, json};
 
-fn written<M: Message>(message: &M) -> Value {
+fn to_json_value<M: Message>(message: &M) -> Value {
     let text = serde_json::to_string(message).expect("messages can be written");
     assert!(
         message.json_size() >= text.len(),
@@ -25,13 +25,13 @@ fn assert_response_fields<'a, R: Response<'a>>(own: &Value) {
         envelope
     };
     assert_eq!(
-        written(&R::ok()),
+        to_json_value(&R::ok()),
         with(json!({"resultCode": 200, "errorCode": 0, "success": true})),
         "{}",
         R::TYPE
     );
     assert_eq!(
-        written(&R::failed(400, "why").with_request_id(Some("7".into()))),
+        to_json_value(&R::failure(400, "why").with_request_id(Some("7".into()))),
         with(
             json!({"resultCode": 500, "errorCode": 400, "success": false, "message": "why", "requestId": "7"})
         ),
@@ -81,49 +81,55 @@ fn pushes_always_have_headers_and_module() {
     };
     let internal = |own| push("internal", own);
     assert_eq!(
-        written(&SetupAckRequest::default()),
+        to_json_value(&SetupAckRequest::default()),
         internal(json!({"abilityTable": {}}))
     );
-    assert_eq!(written(&ClientDetectionRequest::default()), internal(json!({})));
-    assert_eq!(written(&ConnectResetRequest::default()), internal(json!({})));
+    assert_eq!(
+        to_json_value(&ClientDetectionRequest::default()),
+        internal(json!({}))
+    );
+    assert_eq!(
+        to_json_value(&ConnectResetRequest::default()),
+        internal(json!({}))
+    );
     let config = |own| push("config", own);
     assert_eq!(
-        written(&ConfigChangeNotifyRequest {
+        to_json_value(&ConfigChangeNotifyRequest {
             request_id: Some("77".into()),
             ..Default::default()
         }),
         config(json!({"requestId": "77", "dataId": "", "group": "", "tenant": ""}))
     );
     assert_eq!(
-        written(&ConfigFuzzyWatchSyncRequest::default()),
+        to_json_value(&ConfigFuzzyWatchSyncRequest::default()),
         config(
             json!({"groupKeyPattern": "", "contexts": [], "syncType": "", "totalBatch": 0, "currentBatch": 0})
         )
     );
     assert_eq!(
-        written(&ConfigFuzzyWatchChangeNotifyRequest::default()),
+        to_json_value(&ConfigFuzzyWatchChangeNotifyRequest::default()),
         config(json!({"groupKey": "", "changeType": ""}))
     );
     assert_eq!(
-        written(&ClientConfigMetricRequest::default()),
+        to_json_value(&ClientConfigMetricRequest::default()),
         config(json!({"metricsKeys": []}))
     );
     let naming = |own| push("naming", own);
     assert_eq!(
-        written(&NamingFuzzyWatchSyncRequest::default()),
+        to_json_value(&NamingFuzzyWatchSyncRequest::default()),
         naming(
             json!({"groupKeyPattern": "", "contexts": [], "syncType": "", "totalBatch": 0, "currentBatch": 0})
         )
     );
     assert_eq!(
-        written(&NamingFuzzyWatchChangeNotifyRequest::default()),
+        to_json_value(&NamingFuzzyWatchChangeNotifyRequest::default()),
         naming(json!({"syncType": "", "serviceKey": "", "changedType": ""}))
     );
     let service = json!({"name": "", "groupName": "", "clusters": "", "cacheMillis": 10000, "hosts": [],
         "lastRefTime": 0, "checksum": "",
         "reachProtectionThreshold": false, "valid": true});
     assert_eq!(
-        written(&NotifySubscriberRequest::default()),
+        to_json_value(&NotifySubscriberRequest::default()),
         naming(json!({"serviceInfo": service}))
     );
 }

@@ -108,8 +108,11 @@ fn prerendered_field_is_inserted_verbatim() {
             service_info: Some(service),
             ..bare.clone()
         });
-        assert_eq!(nacos::frame_with(&bare, "serviceInfo", &json), whole);
-        let pieces = nacos::frame_around(&bare, "serviceInfo", json.clone());
+        assert_eq!(
+            nacos::frame_with_rendered_field(&bare, "serviceInfo", &json),
+            whole
+        );
+        let pieces = nacos::frame_parts_with_shared_json(&bare, "serviceInfo", json.clone());
         assert_eq!(pieces.concat(), whole);
         assert!(std::ptr::eq(&*pieces[1], &*json), "shared, not copied");
     }

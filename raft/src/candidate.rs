@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::bugs::Bug;
 use crate::core::Core;
 use crate::message::{Body, VoteReply, VoteRequest};
-use crate::quorum::Tally;
+use crate::quorum::VoteTally;
 use crate::role::Timer;
 use crate::types::{NodeId, Term, Token};
 
@@ -55,7 +55,7 @@ impl Candidate {
             last: core.log.last(),
             transfer,
         };
-        let is_early = core.has_bug(Bug::R1);
+        let is_early = core.is_bug_injected(Bug::R1);
         for id in other_voters(core) {
             if is_early {
                 core.send(id, Body::Vote(request));
@@ -99,7 +99,7 @@ impl Candidate {
         }
     }
 
-    pub(crate) fn tally(&self, core: &Core) -> Tally {
+    pub(crate) fn tally_votes(&self, core: &Core) -> VoteTally {
         core.configuration().tally(|id| self.votes.get(&id).copied())
     }
 }

@@ -49,7 +49,7 @@ impl Core {
         let Some((index, own_term, leader_term)) = found else {
             return false;
         };
-        if self.has_bug(Bug::R54) {
+        if self.is_bug_injected(Bug::R54) {
             return true;
         }
         // The first conflict with a leader is kept. Later appends would only report other indices.
@@ -84,7 +84,10 @@ impl Core {
 
     /// Checks for a conflict at the entry preceding the append: the term matches but the checksums differ.
     fn find_checksum_conflict(&self, append: &Append) -> Option<(Index, Term, Term)> {
-        let first = append.entries.iter().find(|entry| !self.log.holds(entry.id))?;
+        let first = append
+            .entries
+            .iter()
+            .find(|entry| !self.log.contains_entry(entry.id))?;
         let before = first.index().prev();
         if before > self.committed || before < self.log.base().id.index {
             return None;

@@ -12,8 +12,8 @@ use crate::conflict::Conflict;
 use crate::effects::{Effects, Load, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
-use crate::inflight::Sizes;
-use crate::input::Loaded;
+use crate::inflight::EntrySizeQueue;
+use crate::input::LoadResult;
 use crate::log::Log;
 use crate::membership::{Configuration, Memberships};
 use crate::message::{Body, Message, Proposal, ProposalOutcome, Sender, SnapshotMeta};
@@ -21,8 +21,8 @@ use crate::read::ForwardedReads;
 use crate::recovered::Identity;
 use crate::replication::entries_match_log;
 use crate::types::{
-    Boot, Checksum, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId, ProposalId, ReadId,
-    Space, Term, Token,
+    Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,
+    ProposalId, ReadId, Term, Token,
 };
 use crate::writes::Writes;
 
@@ -54,7 +54,7 @@ pub(crate) struct Core {
     /// Last entry confirmed as applied.
     pub(crate) applied: Index,
     /// Sizes of the entries in (applied, applying].
-    pub(crate) unapplied: Sizes,
+    pub(crate) unapplied: EntrySizeQueue,
     /// Set while the next entries to apply are being read from disk.
     pub(crate) apply_load: Option<LoadId>,
     /// Tick until which loading entries to apply is paused, after a read returned nothing usable.
@@ -70,7 +70,7 @@ pub(crate) struct Core {
     /// Set if committed entries of this node are missing from the leader's log.
     pub(crate) conflict: Option<Conflict>,
     /// Free space on this node's disk.
-    pub(crate) space: Space,
+    pub(crate) space: DiskSpaceLevel,
 
     /// The newest complete snapshot file of this node.
     pub(crate) snapshot: Option<SnapshotMeta>,
@@ -136,14 +136,14 @@ impl Core {
 
     /// Returns whether a test has injected this bug.
     #[cfg(feature = "seeded-bugs")]
-    pub(crate) fn has_bug(&self, bug: Bug) -> bool {
+    pub(crate) fn is_bug_injected(&self, bug: Bug) -> bool {
         self.config.bug == Some(bug)
     }
 
     /// Always false without the feature `seeded-bugs`.
     #[cfg(not(feature = "seeded-bugs"))]
     #[inline]
-    pub(crate) fn has_bug(&self, _: Bug) -> bool {
+    pub(crate) fn is_bug_injected(&self, _: Bug) -> bool {
         false
     }
 
@@ -157,20 +157,21 @@ impl Core {
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
         configuration.is_voter(self.id())
-            && configuration.incarnation_of(self.id()) == Some(self.identity.incarnation)
+            && configuration.member_incarnation(self.id()) == Some(self.identity.incarnation)
     }
 
     /// Returns whether the current membership removes this node as a voter and is not known to be committed. This node
     /// may then have the only log that can win an election, so it must lead once more to replicate that log to the
     /// others (thesis §4.2.2). Its own vote does not count.
-    fn was_voter(&self) -> bool {
+    fn is_removal_uncommitted(&self) -> bool {
         let index = self.memberships.index();
         let before = self
             .memberships
-            .at(index.prev())
+            .configuration_at_index(index.prev())
             .filter(|_| index > self.committed);
         before.is_some_and(|before| {
-            before.is_voter(self.id()) && before.incarnation_of(self.id()) == Some(self.identity.incarnation)
+            before.is_voter(self.id())
+                && before.member_incarnation(self.id()) == Some(self.identity.incarnation)
         })
     }
 
@@ -184,11 +185,11 @@ impl Core {
     /// data loss) may be missing entries that it helped to commit; a node that is installing a snapshot has no state to
     /// serve; and a node without disk space could not even append its no-op.
     pub(crate) fn may_campaign(&self) -> bool {
-        (self.is_voter() || self.was_voter())
+        (self.is_voter() || self.is_removal_uncommitted())
             && self.suspicion.is_none()
             && !self.is_installing()
             // A sole voter must lead even without disk space, because reads need a leader.
-            && (self.space != Space::Critical || self.configuration().has_quorum(|id| id == self.id()))
+            && (self.space != DiskSpaceLevel::Critical || self.configuration().has_quorum(|id| id == self.id()))
             && self.term.0 < TERM_AND_INDEX_MAX
     }
 
@@ -200,7 +201,7 @@ impl Core {
 
     // --- messages -----------------------------------------------------------------------------
 
-    pub(crate) fn message(&self, body: Body) -> Message {
+    pub(crate) fn build_message(&self, body: Body) -> Message {
         let sender = Sender {
             id: self.identity.id,
             incarnation: self.identity.incarnation,
@@ -217,13 +218,13 @@ impl Core {
 
     /// Sends a message that does not depend on any write.
     pub(crate) fn send(&mut self, to: NodeId, body: Body) {
-        let message = self.message(body);
+        let message = self.build_message(body);
         self.out.send.push((to, message));
     }
 
     /// Sends a message once the current write and all earlier ones are durable.
     pub(crate) fn send_after_persist(&mut self, to: NodeId, body: Body) {
-        let message = self.message(body);
+        let message = self.build_message(body);
         self.draft.then_send.push((to, message));
     }
 
@@ -237,15 +238,15 @@ impl Core {
         }
     }
 
-    pub(crate) fn outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
+    pub(crate) fn emit_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
         self.out.outcomes.push(ProposalOutcome { id, result });
     }
 
-    pub(crate) fn read_outcome(&mut self, id: ReadId, result: Result<Index, Refusal>) {
+    pub(crate) fn emit_read_outcome(&mut self, id: ReadId, result: Result<Index, Refusal>) {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
-    pub(crate) fn load(&mut self, purpose: LoadPurpose, what: LoadTarget) -> LoadId {
+    pub(crate) fn request_disk_read(&mut self, purpose: LoadPurpose, what: LoadTarget) -> LoadId {
         let id = self.next_load;
         self.next_load = LoadId(id.0 + 1);
         self.loads.insert(id, purpose);
@@ -257,7 +258,7 @@ impl Core {
 
     /// Appends an entry created by this node as the leader.
     pub(crate) fn append_as_leader(&mut self, kind: EntryKind, payload: Bytes) -> EntryId {
-        let entry = self.log.seal_next(self.term, kind, payload);
+        let entry = self.log.create_next_entry(self.term, kind, payload);
         let id = entry.id;
         self.append(entry);
         id
@@ -270,15 +271,15 @@ impl Core {
     }
 
     /// Activates the membership in the entry at `index`.
-    pub(crate) fn adopt(&mut self, index: Index, configuration: Configuration) {
+    pub(crate) fn activate_configuration(&mut self, index: Index, configuration: Configuration) {
         self.memberships.push(index, configuration);
-        self.configuration_changed();
+        self.on_configuration_changed();
     }
 
-    fn configuration_changed(&mut self) {
+    fn on_configuration_changed(&mut self) {
         let current = self.memberships.current();
         self.boots
-            .retain(|id, (incarnation, _)| current.incarnation_of(*id) == Some(*incarnation));
+            .retain(|id, (incarnation, _)| current.member_incarnation(*id) == Some(*incarnation));
         self.out.configuration = Some(self.configuration().clone());
     }
 
@@ -291,7 +292,7 @@ impl Core {
             self.committed
         );
         self.log.truncate_from(from, previous);
-        if !self.has_bug(Bug::R13) {
+        if !self.is_bug_injected(Bug::R13) {
             self.writes.truncate_from(from);
         }
         while self
@@ -302,18 +303,18 @@ impl Core {
         {
             self.draft.entries.pop();
         }
-        if from <= self.writes.submitted() {
+        if from <= self.writes.last_submitted_index() {
             let earlier = self.draft.truncate_from.unwrap_or(from);
             self.draft.truncate_from = Some(earlier.min(from));
             self.writes.rewind_to(from.prev());
         }
-        if !self.has_bug(Bug::R5Rollback) && self.memberships.truncate_from(from) {
-            self.configuration_changed();
+        if !self.is_bug_injected(Bug::R5Rollback) && self.memberships.truncate_from(from) {
+            self.on_configuration_changed();
         }
     }
 
     /// Resets the log to start after a snapshot whose file is complete and durable.
-    pub(crate) fn reset_to(&mut self, meta: &SnapshotMeta) {
+    pub(crate) fn reset_to_snapshot(&mut self, meta: &SnapshotMeta) {
         // Committed entries are included in the snapshot. Everything else is no longer claimed to be durable.
         let promised = self.log.durable().min(self.committed);
         self.writes.truncate_from(self.committed.next());
@@ -332,12 +333,12 @@ impl Core {
         self.committed = self.committed.max(meta.last.index);
         self.memberships
             .reset(meta.last.index, meta.configuration.clone());
-        self.configuration_changed();
+        self.on_configuration_changed();
         self.cutting = None;
     }
 
     /// Advances the commit index, which never decreases and never exceeds the log.
-    pub(crate) fn commit_to(&mut self, index: Index) {
+    pub(crate) fn advance_commit_index(&mut self, index: Index) {
         assert!(
             index <= self.log.last().index,
             "commit index {index} is beyond the last log index {}",
@@ -354,7 +355,7 @@ impl Core {
         if self.is_installing() || self.apply_load.is_some() {
             return;
         }
-        let durable = if self.has_bug(Bug::R46) {
+        let durable = if self.is_bug_injected(Bug::R46) {
             self.log.last().index
         } else {
             self.log.durable()
@@ -363,8 +364,8 @@ impl Core {
         while self.applying < end {
             let Some(room) = self.apply_budget() else { return };
             let next = self.applying.next();
-            match self.log.cached_from(next, end.next(), room) {
-                Some(entries) => self.apply(entries),
+            match self.log.cached_entries(next, end.next(), room) {
+                Some(entries) => self.emit_entries_to_apply(entries),
                 None if self.now < self.apply_paused_until => return,
                 None => {
                     let stop = self.log.first_cached().min(end.next());
@@ -372,7 +373,7 @@ impl Core {
                         range: next..stop,
                         bytes_max: room,
                     };
-                    self.apply_load = Some(self.load(LoadPurpose::Apply, what));
+                    self.apply_load = Some(self.request_disk_read(LoadPurpose::Apply, what));
                     return;
                 }
             }
@@ -380,16 +381,16 @@ impl Core {
     }
 
     /// Handles entries that were read to be applied.
-    pub(crate) fn on_apply_loaded(&mut self, id: LoadId, loaded: Loaded) {
+    pub(crate) fn on_apply_loaded(&mut self, id: LoadId, loaded: LoadResult) {
         if self.apply_load != Some(id) {
             return;
         }
         self.apply_load = None;
         match loaded {
-            Loaded::Entries(entries)
+            LoadResult::Entries(entries)
                 if !self.is_installing() && entries_match_log(self, self.applying.next(), &entries) =>
             {
-                self.apply(entries);
+                self.emit_entries_to_apply(entries);
             }
             // The entries do not match the log. The reader reports such errors itself; this only prevents an immediate
             // retry.
@@ -406,7 +407,7 @@ impl Core {
         (room > 0 || self.unapplied.is_empty()).then_some(room)
     }
 
-    pub(crate) fn apply(&mut self, entries: Vec<Entry>) {
+    pub(crate) fn emit_entries_to_apply(&mut self, entries: Vec<Entry>) {
         for entry in &entries {
             assert!(
                 entry.index() == self.applying.next(),
@@ -487,7 +488,7 @@ impl Core {
             return;
         }
         let retained = self.config.retained_bytes_max;
-        let cut = if self.log.base().id.index > Index(0) || self.space != Space::Ample {
+        let cut = if self.log.base().id.index > Index(0) || self.space != DiskSpaceLevel::Ample {
             let needed_by_none = limit.min(self.everywhere);
             self.log.compaction_index(limit, retained).max(needed_by_none)
         } else {
@@ -505,20 +506,22 @@ impl Core {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.cutting = Some((self.load(LoadPurpose::Cut, what), id));
+                self.cutting = Some((self.request_disk_read(LoadPurpose::Cut, what), id));
             }
         }
     }
 
     /// Continues a compaction after the last entry to be removed has been read from disk.
-    pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &Loaded) {
+    pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &LoadResult) {
         let Some((_, cut)) = self.cutting.take_if(|cutting| cutting.0 == id) else {
             return;
         };
-        let Loaded::Entries(entries) = loaded else { return };
+        let LoadResult::Entries(entries) = loaded else {
+            return;
+        };
         let Some(entry) = entries.first() else { return };
         let is_due = cut.index > self.log.base().id.index && !self.is_installing();
-        if is_due && entry.id == cut && self.log.holds(cut) && entry.is_intact() {
+        if is_due && entry.id == cut && self.log.contains_entry(cut) && entry.is_intact() {
             self.compact_log_to(LogBase {
                 id: cut,
                 checksum: entry.checksum,
@@ -538,7 +541,7 @@ impl Core {
         self.memberships.compact_to(base.id.index);
         self.draft.compact_to = Some(base);
         assert!(
-            self.memberships.at(base.id.index).is_some(),
+            self.memberships.configuration_at_index(base.id.index).is_some(),
             "no membership exists at the compaction point"
         );
     }
@@ -547,9 +550,9 @@ impl Core {
 
     /// Evicts durable entries from the cache: those beyond the limit, or all of them if there are no other members to
     /// send them to. Unapplied entries stay cached within the limit.
-    pub(crate) fn evict(&mut self) {
+    pub(crate) fn evict_cached_entries(&mut self) {
         if self.configuration().members.len() <= 1 {
-            self.log.forget(self.applying);
+            self.log.evict_through_index(self.applying);
         }
         self.log.evict(self.config.cache_bytes_max);
     }

@@ -11,7 +11,7 @@ use crate::message::{
 };
 use crate::replication::LOW_SPACE_BATCH_BYTES_MAX;
 use crate::role::Timer;
-use crate::types::{Index, NodeId, Space};
+use crate::types::{DiskSpaceLevel, Index, NodeId};
 
 /// State of a follower or learner.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Core {
     /// otherwise two nodes that have lost their data could elect each other. A learner may vote, because the
     /// candidate's log may already contain the entry that promotes it (R6).
     fn may_grant_vote(&self, request: &VoteRequest) -> bool {
-        let is_barred = self.has_bug(Bug::R6) && self.configuration().is_learner(self.id());
+        let is_barred = self.is_bug_injected(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
             && !self.configuration().members.is_empty()
             && !is_barred
@@ -84,7 +84,7 @@ impl Core {
             term: request.term,
             granted,
         });
-        if self.has_bug(Bug::R1) {
+        if self.is_bug_injected(Bug::R1) {
             self.send(from, reply);
         } else {
             self.reply(from, reply);
@@ -104,7 +104,7 @@ impl Core {
         if self.detect_conflict(from, &append) {
             return;
         }
-        if append.previous.index >= base && !self.log.holds(append.previous) {
+        if append.previous.index >= base && !self.log.contains_entry(append.previous) {
             let hint = self.log.last_possible_match(append.previous);
             let asked = append.previous.index;
             self.reply(from, Body::AppendReply(AppendReply::Rejected { asked, hint }));
@@ -123,7 +123,7 @@ impl Core {
                 return;
             }
         }
-        let is_old_truncated = self.has_bug(Bug::R12) && fresh.is_empty() && end > self.committed;
+        let is_old_truncated = self.is_bug_injected(Bug::R12) && fresh.is_empty() && end > self.committed;
         let is_truncating = fresh
             .first()
             .is_some_and(|first| first.index() <= self.log.last().index);
@@ -142,26 +142,26 @@ impl Core {
         }
         for (index, configuration) in configurations {
             if index > self.memberships.index() {
-                self.adopt(index, configuration);
+                self.activate_configuration(index, configuration);
             }
         }
         let commit = append.commit.min(end);
         let is_notice = is_empty && commit > self.committed && self.acknowledged == (self.term, end);
-        self.commit_to(self.committed.max(commit));
+        self.advance_commit_index(self.committed.max(commit));
         if end >= base {
             self.clear_conflict_up_to(end);
         }
         // An append that only advances the commit index needs no second acknowledgement of the same entries. If the
         // first one was lost, the leader retries after its next heartbeat, and that append gets a reply.
         if !is_notice {
-            self.acknowledge(from, end.max(base));
+            self.acknowledge_entries(from, end.max(base));
         }
     }
 
     /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of them; such
     /// an append must change nothing, and in particular must not truncate the log (R12).
     fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
-        let is_new = |entry: &&Entry| entry.index() > base && !self.log.holds(entry.id);
+        let is_new = |entry: &&Entry| entry.index() > base && !self.log.contains_entry(entry.id);
         entries
             .iter()
             .position(|entry| is_new(&entry))
@@ -184,20 +184,20 @@ impl Core {
     /// memberships; the disk reserve covers other small entries. At the critical level it accepts none.
     fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
-            Space::Ample => true,
-            Space::Low => {
+            DiskSpaceLevel::Ample => true,
+            DiskSpaceLevel::Low => {
                 entries.iter().all(|entry| entry.kind != EntryKind::Command)
                     || entries.iter().map(Entry::size_bytes).sum::<usize>() <= LOW_SPACE_BATCH_BYTES_MAX
             }
-            Space::Critical => false,
+            DiskSpaceLevel::Critical => false,
         }
     }
 
     /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable (R2).
-    fn acknowledge(&mut self, to: NodeId, matched: Index) {
+    fn acknowledge_entries(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
-        if matched <= self.log.durable() || self.has_bug(Bug::R2) {
+        if matched <= self.log.durable() || self.is_bug_injected(Bug::R2) {
             self.reply(to, reply);
         } else {
             self.send_after_persist(to, reply);
@@ -213,7 +213,7 @@ impl Core {
         // data loss) may be missing these entries, or have different ones from an older copy of its data directory. It
         // gets the commit index from appends instead, which identify the preceding entry.
         if self.suspicion.is_none() {
-            self.commit_to(self.committed.max(heartbeat.commit.min(self.log.last().index)));
+            self.advance_commit_index(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }
         let durable = self.log.durable();
         self.reply(
@@ -228,7 +228,7 @@ impl Core {
     /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while this node
     /// could neither follow it nor be elected, because of pre-vote and check-quorum (R7).
     pub(crate) fn on_outdated_leader(&mut self, from: NodeId) {
-        if self.has_bug(Bug::R7) {
+        if self.is_bug_injected(Bug::R7) {
             return;
         }
         let durable = Index(0);
@@ -242,11 +242,11 @@ impl Core {
         let proposals = std::mem::take(&mut self.forwards);
         let Some(leader) = leader else {
             for proposal in proposals {
-                self.outcome(proposal.id, Err(Refusal::NoLeader));
+                self.emit_proposal_outcome(proposal.id, Err(Refusal::NoLeader));
             }
             return;
         };
-        self.forward(leader, proposals);
+        self.forward_proposals(leader, proposals);
         let now = self.now;
         let ids = self.asked.take_due(now);
         if !ids.is_empty() {
@@ -255,7 +255,7 @@ impl Core {
     }
 
     /// Splits the proposals into messages of limited size. A single larger proposal is sent alone.
-    fn forward(&mut self, leader: NodeId, proposals: Vec<Proposal>) {
+    fn forward_proposals(&mut self, leader: NodeId, proposals: Vec<Proposal>) {
         let mut batch = Vec::new();
         let mut bytes = 0;
         for proposal in proposals {
@@ -273,7 +273,12 @@ impl Core {
     }
 
     /// Rejects proposals that were forwarded to the wrong node. The rejection is definitive: they are in no log.
-    pub(crate) fn reject_forwarded(&mut self, to: NodeId, proposals: &[Proposal], refusal: Refusal) {
+    pub(crate) fn reject_forwarded_proposals(
+        &mut self,
+        to: NodeId,
+        proposals: &[Proposal],
+        refusal: Refusal,
+    ) {
         let result = Err(refusal);
         let refused = proposals
             .iter()
@@ -296,7 +301,7 @@ impl Core {
         }
         for id in reply.ids {
             if self.asked.remove(id) {
-                self.read_outcome(id, reply.result);
+                self.emit_read_outcome(id, reply.result);
             }
         }
     }
@@ -311,7 +316,7 @@ impl Core {
             .asked
             .take_expired(now, 2 * u64::from(self.config.election_ticks))
         {
-            self.read_outcome(id, Err(Refusal::NoLeader));
+            self.emit_read_outcome(id, Err(Refusal::NoLeader));
         }
         self.asked.retry(now, 2 * u64::from(self.config.heartbeat_ticks));
     }
@@ -335,7 +340,7 @@ fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configura
         }
         // Entries that are already in the log are only compared by ID. All entries after the first new one are new as
         // well, because that one replaces everything from its index on.
-        is_new |= !core.log.holds(entry.id);
+        is_new |= !core.log.contains_entry(entry.id);
         if is_new {
             if !entry.is_intact() {
                 return None;

@@ -3,7 +3,7 @@
 use crate::core::Core;
 use crate::leader::Leader;
 use crate::node::Raft;
-use crate::progress::Mode;
+use crate::progress::ReplicationMode;
 use crate::role::Role;
 
 impl Raft {
@@ -29,7 +29,10 @@ impl Raft {
             Role::Follower(_) if core.is_sole_voter() => 0,
             // Deferred ticks count even if the process was suspended in the meantime. Their number is capped, so that
             // the leader's messages can be read before the election timeout expires.
-            Role::Follower(follower) => follower.timer.spare_ticks().min(core.config.heartbeat_ticks),
+            Role::Follower(follower) => follower
+                .timer
+                .ticks_before_expiry()
+                .min(core.config.heartbeat_ticks),
             Role::Candidate(_) => 0,
         }
     }
@@ -39,7 +42,7 @@ impl Leader {
     fn deferrable_ticks(&self, core: &Core) -> u32 {
         let has_work = self.transfer.is_some()
             || self.uncommitted_bytes() > 0
-            || self.reads.has_waiting()
+            || self.reads.has_queued_reads()
             || self.reads.has_rounds();
         if has_work {
             return 0;
@@ -49,7 +52,7 @@ impl Leader {
         }
         let next_heartbeat = core.now + u64::from(core.config.heartbeat_ticks);
         let is_settled = self.peers.values().all(|peer| {
-            matches!(peer.mode, Mode::Replicate)
+            matches!(peer.mode, ReplicationMode::Replicate)
                 && peer.load.is_none()
                 && peer.suspect.is_none()
                 && peer.is_active(next_heartbeat, core.config.election_ticks)

@@ -66,14 +66,14 @@ impl Inflight {
 /// Sizes of consecutive entries whose sum is limited: uncommitted entries, or entries being applied. They are removed
 /// from the front.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Sizes {
+pub(crate) struct EntrySizeQueue {
     /// Index of the first size; meaningless while `sizes` is empty.
     first: Index,
     sizes: VecDeque<u32>,
     bytes: usize,
 }
 
-impl Sizes {
+impl EntrySizeQueue {
     /// Sum of the sizes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes

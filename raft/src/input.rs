@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::entry::Entry;
 use crate::membership::Change;
 use crate::message::{Message, Proposal, SnapshotMeta};
-use crate::types::{Index, LoadId, NodeId, ProposalId, ReadId, Space, Token};
+use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Token};
 
 /// An event. The driver must pass events in the order in which it observed them.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ pub enum Input {
         /// ID of the request.
         id: LoadId,
         /// The data that was read.
-        result: Loaded,
+        result: LoadResult,
     },
     /// The snapshot requested by [`crate::SnapshotWork::Make`] is complete and synced on this node's disk. `None` if it
     /// could not be created; the core requests it again when needed.
@@ -56,14 +56,14 @@ pub enum Input {
     /// A message to this member may have been lost, or its connection broke.
     Unreachable(NodeId),
     /// The free space level of the disk has changed.
-    Space(Space),
+    Space(DiskSpaceLevel),
     /// Maximum size of the log kept for members that still need it. Unlimited until this is set.
     KeepMax(u64),
 }
 
 /// The response to a [`crate::Load`].
 #[derive(Clone, Debug)]
-pub enum Loaded {
+pub enum LoadResult {
     /// Consecutive entries from the start of the range: at least one, at most as many as requested.
     Entries(Vec<Entry>),
     /// A chunk of a snapshot file. Shorter than requested only at the end of the file.

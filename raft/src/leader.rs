@@ -8,15 +8,16 @@ use crate::bugs::Bug;
 use crate::core::Core;
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
-use crate::inflight::Sizes;
+use crate::inflight::EntrySizeQueue;
 use crate::membership::{Change, Configuration};
 use crate::message::{
-    AppendReply, Body, Cleared, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
+    AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
+    SuspicionCleared,
 };
-use crate::progress::{Mode, Progress, StaleAckBugs};
-use crate::read::{LeaderReads, Reader};
+use crate::progress::{Progress, ReplicationMode, StaleAckBugs};
+use crate::read::{LeaderReads, PendingRead};
 use crate::transfer::Transfer;
-use crate::types::{Boot, EntryId, Index, NodeId, ProposalId, ReadId, Space};
+use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, ReadId};
 
 /// State of a leader.
 #[derive(Debug)]
@@ -33,7 +34,7 @@ pub(crate) struct Leader {
     pub(crate) reads: LeaderReads,
     pub(crate) transfer: Option<Transfer>,
     /// Sizes of the entries appended by this leader but not committed.
-    uncommitted: Sizes,
+    uncommitted: EntrySizeQueue,
     /// Set when the leader must step down at the end of the step batch, because it has lost its quorum or was removed.
     is_over: bool,
 }
@@ -48,13 +49,13 @@ impl Leader {
             round: 0,
             reads: LeaderReads::default(),
             transfer: None,
-            uncommitted: Sizes::default(),
+            uncommitted: EntrySizeQueue::default(),
             is_over: false,
         };
         leader.update_peers(core);
         leader.noop = leader.append(core, EntryKind::Noop, Bytes::new()).index;
         for id in core.asked.take_all() {
-            leader.read(core, Reader { asker: None, id });
+            leader.queue_read(core, PendingRead { asker: None, id });
         }
         leader
     }
@@ -96,7 +97,7 @@ impl Leader {
     pub(crate) fn tick(&mut self, core: &mut Core) {
         self.heartbeat_elapsed += 1;
         if self.heartbeat_elapsed >= core.config.heartbeat_ticks {
-            self.heartbeat(core);
+            self.send_heartbeat(core);
         }
         self.tick_transfer(core);
         self.tick_snapshots(core);
@@ -127,7 +128,7 @@ impl Leader {
     }
 
     /// Sends a heartbeat. It prevents elections, announces the commit index, and confirms leadership for pending reads.
-    fn heartbeat(&mut self, core: &mut Core) {
+    fn send_heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
         let everywhere = self.min_match_index(core);
@@ -135,7 +136,7 @@ impl Leader {
             let heartbeat = Heartbeat {
                 commit: core.committed.min(peer.matched),
                 round: self.round,
-                held: core.last_acknowledged_by(*id, peer.promised.max(peer.matched)),
+                held: core.last_acknowledged_entry(*id, peer.promised.max(peer.matched)),
                 everywhere,
             };
             core.send(*id, Body::Heartbeat(heartbeat));
@@ -157,7 +158,7 @@ impl Leader {
         let mut refused = Vec::new();
         for proposal in proposals {
             let space = if proposal.essential { scarce } else { ample };
-            let refusal = self.refusal(core, &proposal, space);
+            let refusal = self.proposal_rejection(core, &proposal, space);
             match (refusal, from) {
                 (Some(refusal), Some(_)) => {
                     refused.push(ProposalOutcome {
@@ -165,11 +166,11 @@ impl Leader {
                         result: Err(refusal),
                     });
                 }
-                (Some(refusal), None) => core.outcome(proposal.id, Err(refusal)),
+                (Some(refusal), None) => core.emit_proposal_outcome(proposal.id, Err(refusal)),
                 (None, from) => {
                     let id = self.append(core, EntryKind::Command, proposal.payload);
                     if from.is_none() {
-                        core.outcome(proposal.id, Ok(id));
+                        core.emit_proposal_outcome(proposal.id, Ok(id));
                     }
                 }
             }
@@ -179,7 +180,12 @@ impl Leader {
         }
     }
 
-    fn refusal(&self, core: &Core, proposal: &Proposal, space: Option<Refusal>) -> Option<Refusal> {
+    fn proposal_rejection(
+        &self,
+        core: &Core,
+        proposal: &Proposal,
+        space: Option<Refusal>,
+    ) -> Option<Refusal> {
         if self.transfer.is_some() {
             return Some(Refusal::Transferring);
         }
@@ -198,10 +204,10 @@ impl Leader {
     /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
     /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
     fn space_rejection(&self, core: &Core, essential: bool) -> Option<Refusal> {
-        let takes = |space: Space| match space {
-            Space::Ample => true,
-            Space::Low => essential,
-            Space::Critical => false,
+        let takes = |space: DiskSpaceLevel| match space {
+            DiskSpaceLevel::Ample => true,
+            DiskSpaceLevel::Low => essential,
+            DiskSpaceLevel::Critical => false,
         };
         let quorum_takes = core.configuration().has_quorum(|id| {
             let space = if id == core.id() {
@@ -217,13 +223,13 @@ impl Leader {
     // --- membership ---------------------------------------------------------------------------
 
     /// Starts a requested membership change.
-    pub(crate) fn change(&mut self, core: &mut Core, id: ProposalId, change: &Change) {
-        let result = self.try_change(core, change);
-        core.outcome(id, result);
+    pub(crate) fn change_membership(&mut self, core: &mut Core, id: ProposalId, change: &Change) {
+        let result = self.try_change_membership(core, change);
+        core.emit_proposal_outcome(id, result);
     }
 
-    fn try_change(&mut self, core: &mut Core, change: &Change) -> Result<EntryId, Refusal> {
-        let Some(next) = core.configuration().changed(change)? else {
+    fn try_change_membership(&mut self, core: &mut Core, change: &Change) -> Result<EntryId, Refusal> {
+        let Some(next) = core.configuration().with_change(change)? else {
             let index = core.memberships.index();
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
@@ -231,30 +237,30 @@ impl Leader {
         if let Some(refusal) = self.change_rejection(core) {
             return Err(refusal);
         }
-        Ok(self.adopt(core, next))
+        Ok(self.append_configuration(core, next))
     }
 
     /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new leader,
     /// which does not know the commit index yet, could start a change that overlaps with one of its predecessor (R4,
     /// R5; Ongaro's note of 2015).
     fn change_rejection(&self, core: &Core) -> Option<Refusal> {
-        if !self.is_noop_committed(core) && !core.has_bug(Bug::R4) {
+        if !self.is_noop_committed(core) && !core.is_bug_injected(Bug::R4) {
             return Some(Refusal::TermNotCommitted);
         }
         if self.transfer.is_some() {
             return Some(Refusal::Transferring);
         }
         let is_pending = core.memberships.index() > core.committed || core.configuration().is_joint();
-        if is_pending && !core.has_bug(Bug::R5) {
+        if is_pending && !core.is_bug_injected(Bug::R5) {
             return Some(Refusal::ChangeInProgress);
         }
         self.space_rejection(core, true)
     }
 
     /// Appends a configuration, which takes effect immediately.
-    fn adopt(&mut self, core: &mut Core, next: Configuration) -> EntryId {
+    fn append_configuration(&mut self, core: &mut Core, next: Configuration) -> EntryId {
         let id = self.append(core, EntryKind::Configuration, next.encode());
-        core.adopt(id.index, next);
+        core.activate_configuration(id.index, next);
         self.update_peers(core);
         id
     }
@@ -264,12 +270,12 @@ impl Leader {
         if !self.is_noop_committed(core) || core.memberships.index() > core.committed {
             return;
         }
-        if core.space == Space::Critical {
+        if core.space == DiskSpaceLevel::Critical {
             return;
         }
         if core.configuration().is_joint() {
             let next = core.configuration().leave_joint();
-            self.adopt(core, next);
+            self.append_configuration(core, next);
             self.maybe_commit(core);
             return;
         }
@@ -280,7 +286,7 @@ impl Leader {
             self.peers.get(id).is_some_and(|peer| {
                 peer.round.is_done
                     && peer.suspect.is_none()
-                    && peer.space == Space::Ample
+                    && peer.space == DiskSpaceLevel::Ample
                     && peer.is_active(core.now, core.config.election_ticks)
             })
         };
@@ -290,8 +296,8 @@ impl Leader {
             .keys()
             .find(|id| configuration.is_learner(**id) && is_ready(id));
         if let Some(learner) = ready.copied() {
-            let next = core.configuration().promoted(learner);
-            self.adopt(core, next);
+            let next = core.configuration().with_promoted_learner(learner);
+            self.append_configuration(core, next);
         }
     }
 
@@ -299,7 +305,7 @@ impl Leader {
 
     /// Updates a member's progress from the sender information that every message carries. Only replies prove that the
     /// member has received this leader's messages.
-    pub(crate) fn observe(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
+    pub(crate) fn record_peer_state(&mut self, core: &mut Core, sender: &Sender, is_reply: bool) {
         let target = self.is_noop_committed(core).then_some(core.log.last().index);
         let Some(peer) = self.peers.get_mut(&sender.id) else {
             return;
@@ -308,10 +314,10 @@ impl Leader {
             return;
         }
         let belief = StaleAckBugs {
-            in_restarts: core.has_bug(Bug::R44) || core.has_bug(Bug::R53),
-            in_suspects: core.has_bug(Bug::R44),
+            in_restarts: core.is_bug_injected(Bug::R44) || core.is_bug_injected(Bug::R53),
+            in_suspects: core.is_bug_injected(Bug::R44),
         };
-        if peer.observe(sender, belief)
+        if peer.record_sender_state(sender, belief)
             && let Some(suspect) = &mut peer.suspect
         {
             suspect.target = target;
@@ -323,19 +329,19 @@ impl Leader {
 
     pub(crate) fn on_append_reply(&mut self, core: &mut Core, from: NodeId, reply: AppendReply) {
         match reply {
-            AppendReply::Accepted { matched } => self.on_accepted(core, from, matched),
-            AppendReply::Rejected { asked, hint } => self.on_rejected(core, from, asked, hint),
+            AppendReply::Accepted { matched } => self.on_append_accepted(core, from, matched),
+            AppendReply::Rejected { asked, hint } => self.on_append_rejected(core, from, asked, hint),
             AppendReply::NoSpace => {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
                 // The next heartbeat retries, or in snapshot mode the next progress query. An earlier retry is useless,
                 // because free space does not change that fast.
-                if matches!(peer.mode, Mode::Snapshot(_)) {
+                if matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                     return;
                 }
                 peer.restart_replication();
-                peer.mode = Mode::Probe {
+                peer.mode = ReplicationMode::Probe {
                     is_waiting: true,
                     is_retry: true,
                 };
@@ -343,7 +349,7 @@ impl Leader {
         }
     }
 
-    fn on_accepted(&mut self, core: &mut Core, from: NodeId, matched: Index) {
+    fn on_append_accepted(&mut self, core: &mut Core, from: NodeId, matched: Index) {
         let last = core.log.last().index;
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
@@ -353,19 +359,21 @@ impl Leader {
         }
         peer.acknowledge(matched);
         match &peer.mode {
-            Mode::Probe { .. } => peer.replicate(),
-            Mode::Replicate => {}
-            Mode::Snapshot(_) if peer.matched >= core.log.base().id.index => peer.replicate(),
-            Mode::Snapshot(_) => {}
+            ReplicationMode::Probe { .. } => peer.become_replicate(),
+            ReplicationMode::Replicate => {}
+            ReplicationMode::Snapshot(_) if peer.matched >= core.log.base().id.index => {
+                peer.become_replicate()
+            }
+            ReplicationMode::Snapshot(_) => {}
         }
-        self.advance(core, from);
+        self.on_match_index_changed(core, from);
     }
 
     /// Called when a peer's match index may have changed.
-    pub(crate) fn advance(&mut self, core: &mut Core, id: NodeId) {
+    pub(crate) fn on_match_index_changed(&mut self, core: &mut Core, id: NodeId) {
         let last = core.log.last().index;
         if let Some(peer) = self.peers.get_mut(&id) {
-            peer.catch_up(last, core.now, core.config.election_ticks);
+            peer.update_catch_up_round(last, core.now, core.config.election_ticks);
         }
         self.maybe_clear_suspicion(core, id);
         self.maybe_commit(core);
@@ -377,11 +385,11 @@ impl Leader {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
         let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
-        if is_refilled || core.has_bug(Bug::R43) {
+        if is_refilled || core.is_bug_injected(Bug::R43) {
             let boot = peer.boot;
             core.send(
                 id,
-                Body::Cleared(Cleared {
+                Body::Cleared(SuspicionCleared {
                     suspicion: suspect.since,
                     boot,
                 }),
@@ -392,7 +400,7 @@ impl Leader {
     /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current term. An
     /// older entry may still be replaced even if a majority has stored it (paper §5.4.2 and figure 8; R3).
     pub(crate) fn maybe_commit(&mut self, core: &mut Core) {
-        let own = if core.has_bug(Bug::R2) {
+        let own = if core.is_bug_injected(Bug::R2) {
             core.log.last().index
         } else {
             core.log.durable()
@@ -401,7 +409,9 @@ impl Leader {
             if id == core.id() {
                 own
             } else {
-                self.peers.get(&id).map_or(Index(0), Progress::counted)
+                self.peers
+                    .get(&id)
+                    .map_or(Index(0), Progress::counted_match_index)
             }
         };
         let Some(agreed) = core.configuration().quorum_value(matched) else {
@@ -410,11 +420,11 @@ impl Leader {
         if agreed <= core.committed {
             return;
         }
-        if core.log.term(agreed) != Some(core.term) && !core.has_bug(Bug::R3) {
+        if core.log.term(agreed) != Some(core.term) && !core.is_bug_injected(Bug::R3) {
             return;
         }
         let was_noop_committed = self.is_noop_committed(core);
-        core.commit_to(agreed);
+        core.advance_commit_index(agreed);
         self.uncommitted.free_to(agreed);
         if !was_noop_committed && self.is_noop_committed(core) {
             self.on_noop_committed(core);
@@ -447,19 +457,19 @@ impl Leader {
             return;
         }
         peer.echoed = peer.echoed.max(reply.round);
-        if !core.has_bug(Bug::R14) {
+        if !core.is_bug_injected(Bug::R14) {
             self.resume_replication(core, from, reply);
         }
         // On an idle cluster no acknowledgements arrive, so a learner's catch-up round may also end with a heartbeat
         // reply.
-        self.advance(core, from);
+        self.on_match_index_changed(core, from);
         self.serve_reads(core);
         self.retry_transfer(from);
     }
 
     /// Queues a read. It waits until the no-op is committed (thesis §6.4) and a quorum has acknowledged a later
     /// heartbeat.
-    pub(crate) fn read(&mut self, core: &mut Core, reader: Reader) {
+    pub(crate) fn queue_read(&mut self, core: &mut Core, reader: PendingRead) {
         if let Err(refusal) = self.reads.add(reader, core.now, core.config.readers_max) {
             respond_to_reads(core, vec![reader], Err(refusal));
         }
@@ -469,7 +479,7 @@ impl Leader {
     pub(crate) fn on_read_index(&mut self, core: &mut Core, from: NodeId, boot: Boot, ids: Vec<ReadId>) {
         let mut refused = Vec::new();
         for id in ids {
-            let reader = Reader {
+            let reader = PendingRead {
                 asker: Some((from, boot)),
                 id,
             };
@@ -481,20 +491,22 @@ impl Leader {
     }
 
     fn start_reads(&mut self, core: &mut Core) {
-        if core.has_bug(Bug::R9) && self.reads.has_waiting() {
+        if core.is_bug_injected(Bug::R9) && self.reads.has_queued_reads() {
             self.round += 1;
             self.reads.start_round(self.round, core.committed);
-            self.serve(core, u64::MAX);
+            self.serve_confirmed_reads(core, u64::MAX);
             return;
         }
-        if !self.reads.wants_round() || !(self.is_noop_committed(core) || core.has_bug(Bug::R4)) {
+        if !self.reads.should_start_round()
+            || !(self.is_noop_committed(core) || core.is_bug_injected(Bug::R4))
+        {
             return;
         }
         let index = core.committed;
-        self.heartbeat(core);
+        self.send_heartbeat(core);
         self.reads.start_round(self.round, index);
         if core.is_sole_voter() {
-            self.serve(core, u64::MAX);
+            self.serve_confirmed_reads(core, u64::MAX);
         }
     }
 
@@ -510,12 +522,12 @@ impl Leader {
             }
         };
         if let Some(agreed) = core.configuration().quorum_value(echoed) {
-            self.serve(core, agreed);
+            self.serve_confirmed_reads(core, agreed);
         }
     }
 
-    fn serve(&mut self, core: &mut Core, echoed: u64) {
-        for (index, readers) in self.reads.take_served(echoed) {
+    fn serve_confirmed_reads(&mut self, core: &mut Core, echoed: u64) {
+        for (index, readers) in self.reads.take_confirmed_reads(echoed) {
             respond_to_reads(core, readers, Ok(index));
         }
     }
@@ -523,7 +535,7 @@ impl Leader {
     // --- end of a step batch, and stepping down -----------------------------------------------
 
     /// Performs the follow-up work for all inputs of a step batch, once per batch.
-    pub(crate) fn finish(&mut self, core: &mut Core) {
+    pub(crate) fn finish_step_batch(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);
         self.start_reads(core);
@@ -539,7 +551,7 @@ impl Leader {
             .into_iter()
             .partition(|reader| reader.asker.is_none());
         respond_to_reads(core, others, Err(refusal));
-        let own: Vec<Reader> = own;
+        let own: Vec<PendingRead> = own;
         for reader in own {
             core.asked.add(reader.id, core.now);
         }
@@ -547,11 +559,11 @@ impl Leader {
 }
 
 /// Responds to reads: local ones directly, forwarded ones with one message per node and boot number (restart counter).
-fn respond_to_reads(core: &mut Core, readers: Vec<Reader>, result: Result<Index, Refusal>) {
+fn respond_to_reads(core: &mut Core, readers: Vec<PendingRead>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {
         match reader.asker {
-            None => core.read_outcome(reader.id, result),
+            None => core.emit_read_outcome(reader.id, result),
             Some(asker) => others.entry(asker).or_default().push(reader.id),
         }
     }

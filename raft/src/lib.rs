@@ -28,7 +28,7 @@
 //! |---|---|---|
 //! | `send` | send immediately; may be lost, duplicated or reordered | [`Input::Unreachable`] when a connection broke |
 //! | `persist` | write in token order, never skipping one; several may share one sync. Then send `then_send` | [`Input::Persisted`] |
-//! | `load` | read from disk, in any order, on any thread | [`Input::Loaded`], always exactly one |
+//! | `load` | read from disk, in any order, on any thread | [`Input::LoadResult`], always exactly one |
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
 //! | `reads` | serve once that index is applied | - |
 //! | `outcomes` | report rejections, and the positions of appended entries, to the proposers | - |
@@ -46,10 +46,10 @@
 //!    earlier ones.
 //! 4. A changed term or vote must be durable wherever recovery looks for it before `then_send` is sent. `hard_state`
 //!    also accompanies entries; then only `commit` is new, and losing it is harmless.
-//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `Loaded`, `SnapshotMade` and
+//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `LoadResult`, `SnapshotMade` and
 //!    `Installed` may arrive late; stale ones are ignored.
 //! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
-//! 7. After a crash all state comes from [`Recovered`]: entries above `Recovered::applied` may be applied again, so
+//! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied again, so
 //!    that index must be stored atomically with the effects of its entries (R16).
 //! 8. A snapshot created by the driver must carry [`Raft::configuration_at`] its last index.
 //! 9. Pass [`Input::Compact`] only for entries that are *durable* in the state machine.
@@ -84,7 +84,7 @@
 //! # Disk space
 //!
 //! A leader that is low on disk space, or has no quorum with free space, rejects all but essential proposals
-//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`Space::Critical`] it rejects those too. The first time
+//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`DiskSpaceLevel::Critical`] it rejects those too. The first time
 //! its own disk runs low, it transfers leadership to a member with free space, if there is one. A follower cannot know
 //! which entries are essential. When low on space, it accepts appends of no-ops, memberships, or at most 64 KiB
 //! (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits its appends to
@@ -93,11 +93,11 @@
 //!
 //! # Suspicion
 //!
-//! A node that may have lost acknowledged entries is *suspect*: it starts with [`Recovered::suspicion`] and reports
+//! A node that may have lost acknowledged entries is *suspect*: it starts with [`RecoveredState::suspicion`] and reports
 //! this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0, count
 //! neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a leader
 //! that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit or of
-//! learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
+//! learning that the node is suspect, whichever is later), it sends [`Body::SuspicionCleared`]; the node persists this
 //! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51).
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
@@ -184,18 +184,18 @@ pub use effects::{
 };
 pub use entry::{Entry, EntryKind};
 pub use error::{ConfigError, Refusal};
-pub use input::{Input, Loaded};
+pub use input::{Input, LoadResult};
 pub use membership::{ADDRESS_BYTES_MAX, Change, Configuration, ConfigurationError, MEMBERS_MAX, Member};
 pub use message::{
-    AcknowledgedEntry, Append, AppendReply, Body, Cleared, Heartbeat, HeartbeatReply, Message, Proposal,
-    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, VoteReply,
-    VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Heartbeat, HeartbeatReply, Message, Proposal,
+    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, SuspicionCleared,
+    VoteReply, VoteRequest,
 };
 pub use node::Raft;
-pub use quorum::Tally;
-pub use recovered::{Identity, Recovered};
+pub use quorum::VoteTally;
+pub use recovered::{Identity, RecoveredState};
 pub use status::{PeerStatus, Status};
 pub use types::{
-    Boot, Checksum, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId, ProposalId, ReadId,
-    Space, Term, Token,
+    Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,
+    ProposalId, ReadId, Term, Token,
 };

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::entry::{Entry, EntryKind};
-use crate::recovered::Recovered;
+use crate::recovered::RecoveredState;
 use crate::types::{Checksum, EntryId, Index, LogBase, Term};
 
 /// Terms, cursors and newest entries of the log.
@@ -36,13 +36,13 @@ pub(crate) struct Log {
     /// Total size of the cached entries, by [`Entry::size_bytes`].
     cache_bytes: usize,
     /// Approximate sizes of all parts of the log, for compaction.
-    sizes: SizeMarks,
+    sizes: SizeSamples,
 }
 
 impl Log {
     /// Creates the log from the recovered state, all of which is durable. `retained_bytes` is the maximum size that an
     /// earlier run retained, and serves as an estimate if the size of the entries is unknown.
-    pub(crate) fn new(recovered: &Recovered, retained_bytes: usize) -> Log {
+    pub(crate) fn new(recovered: &RecoveredState, retained_bytes: usize) -> Log {
         let base = recovered.base;
         let last = recovered.last;
         assert!(
@@ -69,11 +69,11 @@ impl Log {
             runs.iter().is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1),
             "runs must ascend"
         );
-        let mut sizes = SizeMarks::new(base.id.index, retained_bytes);
+        let mut sizes = SizeSamples::new(base.id.index, retained_bytes);
         for (index, bytes) in &recovered.sizes {
-            sizes.add_recovered(*index, *bytes);
+            sizes.add_recovered_entries(*index, *bytes);
         }
-        sizes.add_recovered(last.index, retained_bytes as u64);
+        sizes.add_recovered_entries(last.index, retained_bytes as u64);
         Log {
             base,
             runs,
@@ -123,7 +123,7 @@ impl Log {
     }
 
     /// Returns whether the log contains this entry, or has it as its base.
-    pub(crate) fn holds(&self, id: EntryId) -> bool {
+    pub(crate) fn contains_entry(&self, id: EntryId) -> bool {
         self.term(id.index) == Some(id.term)
     }
 
@@ -145,7 +145,7 @@ impl Log {
     }
 
     /// Creates the next entry.
-    pub(crate) fn seal_next(&self, term: Term, kind: EntryKind, payload: Bytes) -> Entry {
+    pub(crate) fn create_next_entry(&self, term: Term, kind: EntryKind, payload: Bytes) -> Entry {
         Entry::seal(
             EntryId {
                 term,
@@ -232,7 +232,7 @@ impl Log {
     }
 
     /// Records that all entries up to `index` are on disk with their current terms.
-    pub(crate) fn persisted(&mut self, index: Index) {
+    pub(crate) fn mark_durable(&mut self, index: Index) {
         assert!(
             index <= self.last.index,
             "entries up to {index} were reported as persisted, but the log ends at {}",
@@ -255,7 +255,7 @@ impl Log {
             self.durable
         );
         assert!(
-            self.holds(base.id),
+            self.contains_entry(base.id),
             "cannot compact up to an entry that is not in the log"
         );
         while self.cache.front().is_some_and(|entry| entry.index() <= index) {
@@ -300,7 +300,7 @@ impl Log {
     }
 
     /// Evicts durable entries up to `index` from the cache.
-    pub(crate) fn forget(&mut self, index: Index) {
+    pub(crate) fn evict_through_index(&mut self, index: Index) {
         let end = index.min(self.durable);
         while self.cache.front().is_some_and(|entry| entry.index() <= end) {
             self.pop_oldest();
@@ -308,7 +308,7 @@ impl Log {
     }
 
     /// The entry at `index`, if it is in memory.
-    pub(crate) fn cached(&self, index: Index) -> Option<&Entry> {
+    pub(crate) fn cached_entry(&self, index: Index) -> Option<&Entry> {
         let first = self.cache.front()?.index();
         let offset = usize::try_from(index.0.checked_sub(first.0)?).ok()?;
         self.cache.get(offset)
@@ -316,7 +316,7 @@ impl Log {
 
     /// Entries from `from` up to but excluding `end`: at least one, until `bytes_max` is reached. `None` if the first
     /// one is not in memory.
-    pub(crate) fn cached_from(&self, from: Index, end: Index, bytes_max: usize) -> Option<Vec<Entry>> {
+    pub(crate) fn cached_entries(&self, from: Index, end: Index, bytes_max: usize) -> Option<Vec<Entry>> {
         let first = self.cache.front()?.index();
         let start = usize::try_from(from.0.checked_sub(first.0)?).ok()?;
         let count = usize::try_from(end.0.saturating_sub(from.0)).ok()?;
@@ -340,11 +340,11 @@ impl Log {
         if index == self.base.id.index {
             return Some(self.base.checksum);
         }
-        if let Some(entry) = self.cached(index) {
+        if let Some(entry) = self.cached_entry(index) {
             return Some(entry.checksum);
         }
         // The oldest entry in memory contains the checksum of the one before.
-        self.cached(index.next()).map(|entry| entry.previous)
+        self.cached_entry(index.next()).map(|entry| entry.previous)
     }
 
     fn pop_oldest(&mut self) {
@@ -356,11 +356,11 @@ impl Log {
 
 /// Number of size samples per `retained_bytes`. Positions between two samples are interpolated, so a compaction is
 /// accurate to about 1% of that size.
-const MARKS_PER_WINDOW: u64 = 128;
+const SIZE_SAMPLES_PER_WINDOW: u64 = 128;
 
 /// Approximate size of the log up to each index.
 #[derive(Debug)]
-struct SizeMarks {
+struct SizeSamples {
     /// Index and size up to and including it, ascending in both. Never empty.
     marks: VecDeque<(Index, u64)>,
     /// Size up to the last entry.
@@ -369,10 +369,10 @@ struct SizeMarks {
     step: u64,
 }
 
-impl SizeMarks {
-    fn new(base: Index, retained_bytes: usize) -> SizeMarks {
-        let step = (retained_bytes as u64 / MARKS_PER_WINDOW).max(1);
-        SizeMarks {
+impl SizeSamples {
+    fn new(base: Index, retained_bytes: usize) -> SizeSamples {
+        let step = (retained_bytes as u64 / SIZE_SAMPLES_PER_WINDOW).max(1);
+        SizeSamples {
             marks: VecDeque::from([(base, 0)]),
             total: 0,
             step,
@@ -380,7 +380,7 @@ impl SizeMarks {
     }
 
     /// Accounts for recovered entries: the log has `bytes` up to `last`.
-    fn add_recovered(&mut self, last: Index, bytes: u64) {
+    fn add_recovered_entries(&mut self, last: Index, bytes: u64) {
         if self.marks.back().is_some_and(|mark| mark.0 < last) {
             self.total = self.total.max(bytes);
             self.marks.push_back((last, self.total));

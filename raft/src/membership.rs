@@ -61,7 +61,7 @@ pub const MEMBERS_MAX: usize = 64;
 /// Maximum length of an address in bytes. A change that exceeds it is rejected as too large.
 pub const ADDRESS_BYTES_MAX: usize = 512;
 
-const VERSION: u8 = 1;
+const ENCODING_VERSION: u8 = 1;
 const FLAG_VOTER: u8 = 1;
 const FLAG_OUTGOING: u8 = 2;
 
@@ -92,13 +92,13 @@ impl Configuration {
     }
 
     /// The incarnation of a member.
-    pub fn incarnation_of(&self, id: NodeId) -> Option<Incarnation> {
+    pub fn member_incarnation(&self, id: NodeId) -> Option<Incarnation> {
         self.members.get(&id).map(|member| member.incarnation)
     }
 
     /// Returns whether the configuration has a voter and can be encoded by [`Configuration::encode`]. This is true of
     /// all configurations created by correct nodes, but not necessarily of received ones.
-    pub(crate) fn is_sound(&self) -> bool {
+    pub(crate) fn is_well_formed(&self) -> bool {
         let is_known = |id: &NodeId| self.members.contains_key(id);
         let is_filed = |(id, member): (&NodeId, &Member)| {
             *id != NodeId(0) && member.id == *id && member.address.len() <= ADDRESS_BYTES_MAX
@@ -114,7 +114,7 @@ impl Configuration {
     ///
     /// # Errors
     /// The change is not possible with the current members.
-    pub fn changed(&self, change: &Change) -> Result<Option<Configuration>, Refusal> {
+    pub fn with_change(&self, change: &Change) -> Result<Option<Configuration>, Refusal> {
         match change {
             Change::Add(member) => match self.members.get(&member.id) {
                 Some(present) if present == member => Ok(None),
@@ -133,7 +133,7 @@ impl Configuration {
     }
 
     /// A joint configuration in which the learner becomes a voter.
-    pub(crate) fn promoted(&self, learner: NodeId) -> Configuration {
+    pub(crate) fn with_promoted_learner(&self, learner: NodeId) -> Configuration {
         assert!(!self.is_joint(), "a joint configuration must be left first");
         assert!(self.is_learner(learner), "node {learner} is not a learner");
         let mut next = self.clone();
@@ -214,7 +214,7 @@ impl Configuration {
                 .all(|id| self.members.contains_key(id))
         );
         let mut out = Vec::with_capacity(3 + self.members.len() * 40);
-        out.push(VERSION);
+        out.push(ENCODING_VERSION);
         out.extend_from_slice(&(self.members.len() as u16).to_le_bytes());
         for (id, member) in &self.members {
             assert!(*id == member.id, "member {} is stored under ID {id}", member.id);
@@ -245,7 +245,7 @@ impl Configuration {
     pub fn decode(bytes: &[u8]) -> Result<Configuration, ConfigurationError> {
         let mut input = Reader { rest: bytes };
         let version = input.u8()?;
-        if version != VERSION {
+        if version != ENCODING_VERSION {
             return Err(ConfigurationError::Version(version));
         }
         let count = input.u16()? as usize;
@@ -254,7 +254,7 @@ impl Configuration {
         }
         let mut configuration = Configuration::default();
         for _ in 0..count {
-            let member = input.member(&mut configuration)?;
+            let member = input.read_member(&mut configuration)?;
             configuration.members.insert(member.id, member);
         }
         let learners_only = configuration.voters.is_empty() && count > 0;
@@ -299,7 +299,7 @@ impl<'a> Reader<'a> {
 
     /// Reads a member and adds it to the sets of voters. IDs must ascend, so that equal configurations have equal
     /// bytes.
-    fn member(&mut self, into: &mut Configuration) -> Result<Member, ConfigurationError> {
+    fn read_member(&mut self, into: &mut Configuration) -> Result<Member, ConfigurationError> {
         let id = NodeId(self.u64()?);
         let incarnation = Incarnation(self.u64()?);
         let flags = self.u8()?;
@@ -363,7 +363,7 @@ impl Memberships {
     }
 
     /// The membership in effect at `index`; `None` before the base of the log.
-    pub(crate) fn at(&self, index: Index) -> Option<&Configuration> {
+    pub(crate) fn configuration_at_index(&self, index: Index) -> Option<&Configuration> {
         self.history
             .iter()
             .rev()

@@ -5,7 +5,9 @@ use bytes::Bytes;
 use crate::entry::Entry;
 use crate::error::Refusal;
 use crate::membership::Configuration;
-use crate::types::{Boot, Checksum, EntryId, Incarnation, Index, NodeId, ProposalId, ReadId, Space, Term};
+use crate::types::{
+    Boot, Checksum, DiskSpaceLevel, EntryId, Incarnation, Index, NodeId, ProposalId, ReadId, Term,
+};
 
 /// A message between two members, with its sender and term.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +36,7 @@ pub struct Sender {
     /// count.
     pub suspicion: Option<Boot>,
     /// Free space on the sender's disk.
-    pub space: Space,
+    pub space: DiskSpaceLevel,
 }
 
 /// Contents of messages. Each request is followed by its reply.
@@ -72,7 +74,7 @@ pub enum Body {
     TimeoutNow,
     /// Clears the receiver's suspect state (possible data loss), because its log again contains everything it could
     /// have acknowledged.
-    Cleared(Cleared),
+    Cleared(SuspicionCleared),
 }
 
 /// A candidate's request for a vote.
@@ -240,7 +242,7 @@ pub struct ReadIndexReply {
 /// Clears a node's suspect state (possible data loss). Only valid for the two boot numbers (restart counters) given
 /// here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cleared {
+pub struct SuspicionCleared {
     /// The boot number (restart counter) at which the node detected possible data loss.
     pub suspicion: Boot,
     /// The boot number (restart counter) at which the node caught up.

@@ -12,19 +12,19 @@ use crate::core::{Core, LoadPurpose, TERM_AND_INDEX_MAX};
 use crate::effects::{Effects, Persist, RoleChange, RoleKind};
 use crate::error::{ConfigError, Refusal};
 use crate::follower::Follower;
-use crate::inflight::Sizes;
-use crate::input::{Input, Loaded};
+use crate::inflight::EntrySizeQueue;
+use crate::input::{Input, LoadResult};
 use crate::leader::Leader;
 use crate::log::Log;
 use crate::membership::{Change, Configuration, Memberships};
-use crate::message::{Body, Cleared, Message, Proposal, ReadIndexReply, VoteReply};
-use crate::progress::Mode;
-use crate::quorum::Tally;
-use crate::read::{ForwardedReads, Reader};
-use crate::recovered::{Identity, Recovered};
+use crate::message::{Body, Message, Proposal, ReadIndexReply, SuspicionCleared, VoteReply};
+use crate::progress::ReplicationMode;
+use crate::quorum::VoteTally;
+use crate::read::{ForwardedReads, PendingRead};
+use crate::recovered::{Identity, RecoveredState};
 use crate::role::{Role, Timer};
 use crate::status::{PeerStatus, Status};
-use crate::types::{Boot, Index, LoadId, NodeId, ProposalId, ReadId, Space, Term, Token};
+use crate::types::{Boot, DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Term, Token};
 use crate::writes::Writes;
 
 /// One node of a Raft group. See the crate documentation for the contract with its driver.
@@ -47,7 +47,7 @@ impl Raft {
     pub fn new(
         config: Config,
         identity: Identity,
-        recovered: Recovered,
+        recovered: RecoveredState,
         seed: u64,
     ) -> Result<Raft, ConfigError> {
         config.validate()?;
@@ -81,14 +81,14 @@ impl Raft {
             committed: recovered.hard_state.commit.min(last).max(recovered.applied),
             applying: recovered.applied,
             applied: recovered.applied,
-            unapplied: Sizes::default(),
+            unapplied: EntrySizeQueue::default(),
             apply_load: None,
             apply_paused_until: 0,
             suspicion: recovered.suspicion,
             conflict: None,
             clearing: None,
             acknowledged: (Term(0), Index(0)),
-            space: Space::Ample,
+            space: DiskSpaceLevel::Ample,
             snapshot: recovered.snapshot,
             making: None,
             receiving: None,
@@ -115,19 +115,19 @@ impl Raft {
             leader: None,
         };
         let mut raft = Raft { core, role, reported };
-        raft.seed_bugs(base);
+        raft.apply_injected_bugs(base);
         raft.role = Role::Follower(Follower::new(&mut raft.core, None));
         raft.reported = raft.current_role();
         Ok(raft)
     }
 
     /// Disables startup safeguards if a test has enabled the corresponding bug.
-    fn seed_bugs(&mut self, base: Index) {
-        if self.core.has_bug(Bug::R16) {
+    fn apply_injected_bugs(&mut self, base: Index) {
+        if self.core.is_bug_injected(Bug::R16) {
             self.core.applying = base;
             self.core.applied = base;
         }
-        if self.core.has_bug(Bug::R51) {
+        if self.core.is_bug_injected(Bug::R51) {
             self.core.suspicion = None;
         }
     }
@@ -140,7 +140,7 @@ impl Raft {
             Input::Tick => self.on_tick(),
             Input::Message(message) => self.on_message(message),
             Input::Propose(proposals) => self.on_propose(proposals),
-            Input::Change { id, change } => self.on_change(id, &change),
+            Input::Change { id, change } => self.on_membership_change(id, &change),
             Input::ReadIndex(ids) => self.on_read_index(ids),
             Input::Transfer { id, to } => self.on_transfer(id, to),
             Input::Persisted(token) => self.on_persisted(token),
@@ -148,10 +148,10 @@ impl Raft {
             Input::Compact(index) => self.on_compact(index),
             Input::Loaded { id, result } => self.on_loaded(id, result),
             Input::SnapshotMade(meta) => self.core.on_snapshot_created(meta),
-            Input::Installed(meta) => self.on_installed(&meta),
+            Input::Installed(meta) => self.on_snapshot_installed(&meta),
             Input::SnapshotRefused(meta) => self.core.on_snapshot_rejected(&meta),
             Input::Unreachable(id) => self.on_unreachable(id),
-            Input::Space(space) => self.on_space(space),
+            Input::Space(space) => self.on_disk_space_changed(space),
             Input::KeepMax(bytes) => self.core.keep_bytes_max = bytes,
         }
     }
@@ -165,7 +165,7 @@ impl Raft {
     pub fn take_effects(&mut self) -> Effects {
         if self.core.is_dirty {
             self.core.is_dirty = false;
-            self.finish();
+            self.finish_step_batch();
         }
         std::mem::take(&mut self.core.out)
     }
@@ -182,7 +182,7 @@ impl Raft {
     /// The membership that was in effect at `index`, which must not be before the base of the log. A snapshot that ends
     /// at `index` must contain this membership.
     pub fn configuration_at(&self, index: Index) -> Option<&Configuration> {
-        self.core.memberships.at(index)
+        self.core.memberships.configuration_at_index(index)
     }
 
     /// Current status of the node.
@@ -214,7 +214,7 @@ impl Raft {
                     matched: peer.matched,
                     next: peer.next,
                     inflight: peer.inflight.count(),
-                    in_snapshot: matches!(peer.mode, Mode::Snapshot(_)),
+                    in_snapshot: matches!(peer.mode, ReplicationMode::Snapshot(_)),
                     active: peer.is_active(core.now, core.config.election_ticks),
                     suspect: peer.suspect.is_some(),
                     space: peer.space,
@@ -262,7 +262,7 @@ impl Raft {
             self.role = Role::Candidate(Candidate::start_pre_vote(&mut self.core));
             self.count_votes();
         } else if matches!(self.role, Role::Candidate(_)) {
-            self.follow(self.core.term, None);
+            self.become_follower(self.core.term, None);
         }
     }
 
@@ -275,18 +275,18 @@ impl Raft {
         let Role::Candidate(candidate) = &self.role else {
             return;
         };
-        match (candidate.tally(&self.core), candidate.is_pre) {
-            (Tally::Open, _) => {}
-            (Tally::Lost, _) => self.follow(self.core.term, None),
-            (Tally::Won, true) => self.campaign(false),
-            (Tally::Won, false) => {
+        match (candidate.tally_votes(&self.core), candidate.is_pre) {
+            (VoteTally::Open, _) => {}
+            (VoteTally::Lost, _) => self.become_follower(self.core.term, None),
+            (VoteTally::Won, true) => self.campaign(false),
+            (VoteTally::Won, false) => {
                 self.role = Role::Leader(Box::new(Leader::new(&mut self.core)));
             }
         }
     }
 
     /// Becomes (or stays) a follower in `term`, which must not be lower than the current term.
-    fn follow(&mut self, term: Term, leader: Option<NodeId>) {
+    fn become_follower(&mut self, term: Term, leader: Option<NodeId>) {
         assert!(term >= self.core.term, "term {term} after {}", self.core.term);
         if term > self.core.term {
             self.core.term = term;
@@ -350,7 +350,7 @@ impl Raft {
             return true;
         }
         let is_reply = is_reply(&message.body);
-        match self.core.configuration().incarnation_of(sender.id) {
+        match self.core.configuration().member_incarnation(sender.id) {
             // An unknown sender may have been added by an entry that this node does not have yet. So messages from
             // leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
             None => is_reply || is_client_request(&message.body),
@@ -364,7 +364,7 @@ impl Raft {
             Some(incarnation) if incarnation != sender.incarnation => {
                 !is_from_leader(&message.body)
                     && !is_from_candidate(&message.body)
-                    && !self.core.has_bug(Bug::R30)
+                    && !self.core.is_bug_injected(Bug::R30)
             }
             // A reply sent before the node's restart describes its disk at that time, and that disk may have lost data
             // since.
@@ -382,8 +382,8 @@ impl Raft {
     /// Records the sender information that every message carries.
     fn record_sender(&mut self, message: &Message) {
         let sender = &message.sender;
-        let known = self.core.configuration().incarnation_of(sender.id);
-        if known.is_none() || (known != Some(sender.incarnation) && !self.core.has_bug(Bug::R30)) {
+        let known = self.core.configuration().member_incarnation(sender.id);
+        if known.is_none() || (known != Some(sender.incarnation) && !self.core.is_bug_injected(Bug::R30)) {
             return;
         }
         let newest = (sender.incarnation, Boot(0));
@@ -393,7 +393,7 @@ impl Raft {
             && message.term <= self.core.term
         {
             let is_reply = is_reply(&message.body) && message.term == self.core.term;
-            leader.observe(&mut self.core, sender, is_reply);
+            leader.record_peer_state(&mut self.core, sender, is_reply);
         }
     }
 
@@ -408,7 +408,7 @@ impl Raft {
                 Body::Vote(request) if !request.transfer && self.has_live_leader() => false,
                 body => {
                     let leader = is_from_leader(body).then_some(from);
-                    self.follow(message.term, leader);
+                    self.become_follower(message.term, leader);
                     true
                 }
             };
@@ -471,20 +471,20 @@ impl Raft {
             Body::Heartbeat(heartbeat) => self.core.on_heartbeat(from, heartbeat),
             Body::Snapshot(chunk) => self.core.on_snapshot_chunk(from, chunk),
             Body::AppendReply(reply) => {
-                self.as_leader(|leader, core| leader.on_append_reply(core, from, reply))
+                self.run_if_leader(|leader, core| leader.on_append_reply(core, from, reply))
             }
             Body::HeartbeatReply(reply) => {
-                self.as_leader(|leader, core| leader.on_heartbeat_reply(core, from, reply));
+                self.run_if_leader(|leader, core| leader.on_heartbeat_reply(core, from, reply));
             }
             Body::SnapshotReply(reply) => {
-                self.as_leader(|leader, core| leader.on_snapshot_reply(core, from, reply));
+                self.run_if_leader(|leader, core| leader.on_snapshot_reply(core, from, reply));
             }
             Body::Forward(proposals) => self.on_forward(from, proposals),
             Body::ForwardReply(outcomes) => self.core.out.outcomes.extend(outcomes),
             Body::ReadIndex(ids) => self.on_forwarded_reads(from, sender.boot, ids),
             Body::ReadIndexReply(reply) => self.core.on_read_index_reply(reply),
             Body::TimeoutNow => self.on_timeout_now(from),
-            Body::Cleared(cleared) => self.on_cleared(from, cleared),
+            Body::Cleared(cleared) => self.on_suspicion_cleared(from, cleared),
         }
     }
 
@@ -500,13 +500,13 @@ impl Raft {
                 true
             }
             Role::Candidate(_) => {
-                self.follow(self.core.term, Some(from));
+                self.become_follower(self.core.term, Some(from));
                 true
             }
         }
     }
 
-    fn as_leader(&mut self, act: impl FnOnce(&mut Leader, &mut Core)) {
+    fn run_if_leader(&mut self, act: impl FnOnce(&mut Leader, &mut Core)) {
         if let Role::Leader(leader) = &mut self.role {
             act(leader, &mut self.core);
         }
@@ -525,7 +525,9 @@ impl Raft {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.propose(&mut self.core, proposals, Some(from)),
-            _ => self.core.reject_forwarded(from, &proposals, not_leader(leader)),
+            _ => self
+                .core
+                .reject_forwarded_proposals(from, &proposals, not_leader_rejection(leader)),
         }
     }
 
@@ -536,7 +538,7 @@ impl Raft {
             _ => {
                 let reply = ReadIndexReply {
                     ids,
-                    result: Err(not_leader(leader)),
+                    result: Err(not_leader_rejection(leader)),
                     asker: boot,
                 };
                 self.core.send(from, Body::ReadIndexReply(reply));
@@ -552,7 +554,7 @@ impl Raft {
 
     /// Handles the leader's confirmation that this node again has everything it may have acknowledged. The node stops
     /// being suspect once this is persisted locally.
-    fn on_cleared(&mut self, from: NodeId, cleared: Cleared) {
+    fn on_suspicion_cleared(&mut self, from: NodeId, cleared: SuspicionCleared) {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
             && cleared.boot == self.core.identity.boot;
@@ -571,18 +573,21 @@ impl Raft {
         }
         for proposal in proposals {
             if self.core.is_too_large(&proposal.payload) {
-                self.core.outcome(proposal.id, Err(Refusal::TooLarge));
+                self.core
+                    .emit_proposal_outcome(proposal.id, Err(Refusal::TooLarge));
             } else {
                 self.core.forwards.push(proposal);
             }
         }
     }
 
-    fn on_change(&mut self, id: ProposalId, change: &Change) {
+    fn on_membership_change(&mut self, id: ProposalId, change: &Change) {
         let leader = self.leader();
         match &mut self.role {
-            Role::Leader(role) => role.change(&mut self.core, id, change),
-            _ => self.core.outcome(id, Err(not_leader(leader))),
+            Role::Leader(role) => role.change_membership(&mut self.core, id, change),
+            _ => self
+                .core
+                .emit_proposal_outcome(id, Err(not_leader_rejection(leader))),
         }
     }
 
@@ -590,7 +595,9 @@ impl Raft {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.start_transfer(&mut self.core, id, to),
-            _ => self.core.outcome(id, Err(not_leader(leader))),
+            _ => self
+                .core
+                .emit_proposal_outcome(id, Err(not_leader_rejection(leader))),
         }
     }
 
@@ -598,14 +605,14 @@ impl Raft {
         let has_leader = self.leader().is_some();
         for id in ids {
             match &mut self.role {
-                Role::Leader(leader) => leader.read(&mut self.core, Reader { asker: None, id }),
+                Role::Leader(leader) => leader.queue_read(&mut self.core, PendingRead { asker: None, id }),
                 // If committed data of this node differs from the leader's, an index of that leader says nothing
                 // about the local log.
                 _ if !has_leader || self.core.conflict.is_some() => {
-                    self.core.read_outcome(id, Err(Refusal::NoLeader));
+                    self.core.emit_read_outcome(id, Err(Refusal::NoLeader));
                 }
                 _ if self.core.asked.count() >= self.core.config.readers_max => {
-                    self.core.read_outcome(id, Err(Refusal::Overloaded));
+                    self.core.emit_read_outcome(id, Err(Refusal::Overloaded));
                 }
                 _ => self.core.asked.add(id, self.core.now),
             }
@@ -616,12 +623,12 @@ impl Raft {
 
     fn on_persisted(&mut self, token: Token) {
         if let Some(index) = self.core.writes.confirm(token) {
-            let index = if self.core.has_bug(Bug::R13) {
+            let index = if self.core.is_bug_injected(Bug::R13) {
                 index.min(self.core.log.last().index)
             } else {
                 index
             };
-            self.core.log.persisted(index);
+            self.core.log.mark_durable(index);
         }
         if self
             .core
@@ -654,21 +661,21 @@ impl Raft {
         self.core.compact(limit);
     }
 
-    fn on_loaded(&mut self, id: LoadId, result: Loaded) {
+    fn on_loaded(&mut self, id: LoadId, result: LoadResult) {
         match self.core.loads.remove(&id) {
             None => {}
             Some(LoadPurpose::Apply) => self.core.on_apply_loaded(id, result),
             Some(LoadPurpose::Cut) => self.core.on_compaction_entry_loaded(id, &result),
             Some(LoadPurpose::Peer(peer)) => {
-                self.as_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
+                self.run_if_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
             }
             Some(LoadPurpose::Chunk(peer)) => {
-                self.as_leader(|leader, core| leader.on_chunk_loaded(core, peer, id, result));
+                self.run_if_leader(|leader, core| leader.on_chunk_loaded(core, peer, id, result));
             }
         }
     }
 
-    fn on_installed(&mut self, meta: &crate::message::SnapshotMeta) {
+    fn on_snapshot_installed(&mut self, meta: &crate::message::SnapshotMeta) {
         if !self.core.on_installed(meta) {
             return;
         }
@@ -678,21 +685,21 @@ impl Raft {
     }
 
     fn on_unreachable(&mut self, id: NodeId) {
-        self.as_leader(|leader, _| leader.on_unreachable(id));
+        self.run_if_leader(|leader, _| leader.on_unreachable(id));
     }
 
-    fn on_space(&mut self, space: Space) {
-        let is_worse = self.core.space == Space::Ample && space != Space::Ample;
+    fn on_disk_space_changed(&mut self, space: DiskSpaceLevel) {
+        let is_worse = self.core.space == DiskSpaceLevel::Ample && space != DiskSpaceLevel::Ample;
         self.core.space = space;
         if is_worse {
-            self.as_leader(|leader, core| leader.transfer_on_low_space(core));
+            self.run_if_leader(|leader, core| leader.transfer_on_low_space(core));
         }
     }
 
     // --- end of a step batch ------------------------------------------------------------------
 
     /// Completes the effects of all inputs since the last call of [`Raft::take_effects`].
-    fn finish(&mut self) {
+    fn finish_step_batch(&mut self) {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => {
@@ -700,16 +707,16 @@ impl Raft {
                 if !forwards.is_empty() {
                     role.propose(&mut self.core, forwards, None);
                 }
-                role.finish(&mut self.core);
+                role.finish_step_batch(&mut self.core);
                 if role.must_step_down() {
                     role.transfer_on_removal(&mut self.core);
-                    self.follow(self.core.term, None);
+                    self.become_follower(self.core.term, None);
                 }
             }
             _ => self.core.flush_requests_to_leader(leader),
         }
         self.core.emit_committed_entries();
-        self.core.evict();
+        self.core.evict_cached_entries();
         self.core.finalize_write();
         let now = self.current_role();
         if now != self.reported {
@@ -734,7 +741,7 @@ impl Raft {
     }
 }
 
-fn not_leader(leader: Option<NodeId>) -> Refusal {
+fn not_leader_rejection(leader: Option<NodeId>) -> Refusal {
     leader.map_or(Refusal::NoLeader, Refusal::NotLeader)
 }
 

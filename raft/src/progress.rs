@@ -3,13 +3,13 @@
 use crate::inflight::Inflight;
 use crate::message::Sender;
 use crate::send::OutgoingSnapshot;
-use crate::types::{Boot, Index, LoadId, Space};
+use crate::types::{Boot, DiskSpaceLevel, Index, LoadId};
 
 /// Replication state of a peer.
 #[derive(Debug)]
 pub(crate) struct Progress {
     /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect
-    /// (may have lost data), and does not count while the peer is suspect ([`Progress::counted`]).
+    /// (may have lost data), and does not count while the peer is suspect ([`Progress::counted_match_index`]).
     pub(crate) matched: Index,
     /// Index up to which the peer acknowledged this leader's log before its last restart. It counts again after the
     /// restarted peer has confirmed it.
@@ -17,7 +17,7 @@ pub(crate) struct Progress {
     /// Index of the next entry to send: a guess while probing, ahead of the acknowledgements while replicating. matched
     /// < next <= last + 1.
     pub(crate) next: Index,
-    pub(crate) mode: Mode,
+    pub(crate) mode: ReplicationMode,
     /// Unacknowledged appends with entries. Empty unless replicating.
     pub(crate) inflight: Inflight,
     /// Highest commit index sent to the peer.
@@ -38,16 +38,16 @@ pub(crate) struct Progress {
     /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
     pub(crate) boot: Boot,
     /// Set while the peer reports that it may have lost acknowledged entries.
-    pub(crate) suspect: Option<Suspect>,
+    pub(crate) suspect: Option<SuspectPeerState>,
     /// Free space on the peer's disk, according to its last message.
-    pub(crate) space: Space,
+    pub(crate) space: DiskSpaceLevel,
     /// Catch-up round of a learner.
-    pub(crate) round: CatchUp,
+    pub(crate) round: CatchUpRound,
 }
 
 /// How entries are sent to a peer (thesis §10.2.2; the states are named as in etcd-io/raft).
 #[derive(Debug)]
-pub(crate) enum Mode {
+pub(crate) enum ReplicationMode {
     /// The match index is unknown. One append is sent at a time.
     Probe {
         /// An append is in flight. Wait for its reply or for a heartbeat reply.
@@ -64,7 +64,7 @@ pub(crate) enum Mode {
 
 /// A peer that does not count towards a quorum until its log again contains everything it could have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Suspect {
+pub(crate) struct SuspectPeerState {
     /// The boot number (restart counter) at which the peer detected possible data loss. Identifies this suspect period.
     pub(crate) since: Boot,
     /// The peer counts towards quorums again when its log is durable up to this index. It is the leader's last index at
@@ -86,7 +86,7 @@ pub(crate) struct StaleAckBugs {
 /// A learner catches up in rounds (thesis §4.2.1). When a round takes less than an election timeout, the learner may
 /// become a voter, because the next round would be even shorter.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CatchUp {
+pub(crate) struct CatchUpRound {
     /// The leader's last index at the start of the round.
     pub(crate) target: Index,
     /// Tick at which the round began.
@@ -102,7 +102,7 @@ impl Progress {
             matched: Index(0),
             promised: Index(0),
             next: last.next(),
-            mode: Mode::Probe {
+            mode: ReplicationMode::Probe {
                 is_waiting: false,
                 is_retry: false,
             },
@@ -115,8 +115,8 @@ impl Progress {
             sent_at: now,
             boot,
             suspect: None,
-            space: Space::Ample,
-            round: CatchUp {
+            space: DiskSpaceLevel::Ample,
+            round: CatchUpRound {
                 target: last,
                 started: now,
                 is_done: false,
@@ -125,7 +125,7 @@ impl Progress {
     }
 
     /// Index that counts towards a quorum.
-    pub(crate) fn counted(&self) -> Index {
+    pub(crate) fn counted_match_index(&self) -> Index {
         if self.suspect.is_some() {
             Index(0)
         } else {
@@ -143,7 +143,7 @@ impl Progress {
     }
 
     /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
-    pub(crate) fn observe(&mut self, sender: &Sender, belief: StaleAckBugs) -> bool {
+    pub(crate) fn record_sender_state(&mut self, sender: &Sender, belief: StaleAckBugs) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -158,7 +158,9 @@ impl Progress {
         if known == sender.suspicion {
             return false;
         }
-        self.suspect = sender.suspicion.map(|since| Suspect { since, target: None });
+        self.suspect = sender
+            .suspicion
+            .map(|since| SuspectPeerState { since, target: None });
         if self.suspect.is_none() {
             return false;
         }
@@ -187,12 +189,12 @@ impl Progress {
         } else {
             self.matched.next()
         };
-        self.probe_from(next);
+        self.become_probe(next);
     }
 
     /// Begins to probe at `next`.
-    pub(crate) fn probe_from(&mut self, next: Index) {
-        self.mode = Mode::Probe {
+    pub(crate) fn become_probe(&mut self, next: Index) {
+        self.mode = ReplicationMode::Probe {
             is_waiting: false,
             is_retry: false,
         };
@@ -202,8 +204,8 @@ impl Progress {
     }
 
     /// Switches to pipelined replication, once the logs are known to match up to `matched`.
-    pub(crate) fn replicate(&mut self) {
-        self.mode = Mode::Replicate;
+    pub(crate) fn become_replicate(&mut self) {
+        self.mode = ReplicationMode::Replicate;
         self.inflight.clear();
         self.load = None;
     }
@@ -218,12 +220,12 @@ impl Progress {
     }
 
     /// Updates the catch-up round of a learner after `matched` has changed.
-    pub(crate) fn catch_up(&mut self, last: Index, now: u64, election_ticks: u32) {
+    pub(crate) fn update_catch_up_round(&mut self, last: Index, now: u64, election_ticks: u32) {
         if self.round.is_done || self.matched < self.round.target {
             return;
         }
         let is_short = now.saturating_sub(self.round.started) <= u64::from(election_ticks);
-        self.round = CatchUp {
+        self.round = CatchUpRound {
             target: last,
             started: now,
             is_done: is_short,

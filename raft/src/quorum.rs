@@ -9,7 +9,7 @@ use crate::types::NodeId;
 
 /// State of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tally {
+pub enum VoteTally {
     /// A quorum has granted its vote.
     Won,
     /// So many voters have rejected the candidate that a quorum is impossible.
@@ -56,14 +56,14 @@ impl Configuration {
     }
 
     /// Counts the votes. `None` stands for a voter that has not replied.
-    pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
+    pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> VoteTally {
         if self.has_quorum(|id| vote(id) == Some(true)) {
-            return Tally::Won;
+            return VoteTally::Won;
         }
         if self.has_quorum(|id| vote(id) != Some(false)) {
-            Tally::Open
+            VoteTally::Open
         } else {
-            Tally::Lost
+            VoteTally::Lost
         }
     }
 }

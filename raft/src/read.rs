@@ -19,7 +19,7 @@ const ROUNDS_MAX: usize = 4;
 
 /// A read that is pending on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Reader {
+pub(crate) struct PendingRead {
     /// The requesting node and its boot number (restart counter); `None` for a local read of the leader.
     pub(crate) asker: Option<(NodeId, Boot)>,
     pub(crate) id: ReadId,
@@ -27,21 +27,21 @@ pub(crate) struct Reader {
 
 /// The reads served by one round of heartbeats.
 #[derive(Debug)]
-struct Round {
+struct ReadRound {
     /// Heartbeat round number. The reads are served once a quorum has acknowledged this round or a later one.
     number: u64,
     /// The commit index at the start of the round, which is the read index.
     index: Index,
-    readers: Vec<Reader>,
+    readers: Vec<PendingRead>,
 }
 
 /// Reads that are pending on a leader.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderReads {
     /// Reads that are not part of a round yet, with their arrival tick; oldest first.
-    waiting: Vec<(u64, Reader)>,
+    waiting: Vec<(u64, PendingRead)>,
     /// Rounds in progress, oldest first.
-    rounds: VecDeque<Round>,
+    rounds: VecDeque<ReadRound>,
     /// Total number of pending reads.
     count: usize,
 }
@@ -51,7 +51,7 @@ impl LeaderReads {
     ///
     /// # Errors
     /// [`Refusal::Overloaded`] if there are too many.
-    pub(crate) fn add(&mut self, reader: Reader, now: u64, readers_max: usize) -> Result<(), Refusal> {
+    pub(crate) fn add(&mut self, reader: PendingRead, now: u64, readers_max: usize) -> Result<(), Refusal> {
         if self.count >= readers_max {
             return Err(Refusal::Overloaded);
         }
@@ -61,11 +61,11 @@ impl LeaderReads {
     }
 
     /// Returns whether a round should be started for queued reads.
-    pub(crate) fn wants_round(&self) -> bool {
+    pub(crate) fn should_start_round(&self) -> bool {
         !self.waiting.is_empty() && self.rounds.len() < ROUNDS_MAX
     }
 
-    pub(crate) fn has_waiting(&self) -> bool {
+    pub(crate) fn has_queued_reads(&self) -> bool {
         !self.waiting.is_empty()
     }
 
@@ -80,7 +80,7 @@ impl LeaderReads {
             "round {number} used twice"
         );
         let readers = self.waiting.drain(..).map(|(_, reader)| reader).collect();
-        self.rounds.push_back(Round {
+        self.rounds.push_back(ReadRound {
             number,
             index,
             readers,
@@ -88,7 +88,7 @@ impl LeaderReads {
     }
 
     /// Removes and returns the reads whose round was acknowledged by a quorum, with their read index.
-    pub(crate) fn take_served(&mut self, echoed: u64) -> Vec<(Index, Vec<Reader>)> {
+    pub(crate) fn take_confirmed_reads(&mut self, echoed: u64) -> Vec<(Index, Vec<PendingRead>)> {
         let mut served = Vec::new();
         while let Some(round) = self.rounds.pop_front_if(|round| round.number <= echoed) {
             self.count -= round.readers.len();
@@ -102,17 +102,17 @@ impl LeaderReads {
     /// No round may begin before the no-op is committed. If the disks of a quorum are full, the leader keeps its role
     /// but never commits the no-op. Without this timeout, abandoned reads would then fill the queue. Reads within a
     /// round need no timeout, because a leader steps down if no quorum acknowledges its heartbeats.
-    pub(crate) fn take_expired(&mut self, now: u64, after_ticks: u64) -> Vec<Reader> {
-        let is_late = |(since, _): &(u64, Reader)| now.saturating_sub(*since) >= after_ticks;
+    pub(crate) fn take_expired(&mut self, now: u64, after_ticks: u64) -> Vec<PendingRead> {
+        let is_late = |(since, _): &(u64, PendingRead)| now.saturating_sub(*since) >= after_ticks;
         let late = self.waiting.iter().take_while(|waiting| is_late(waiting)).count();
         self.count -= late;
         self.waiting.drain(..late).map(|(_, reader)| reader).collect()
     }
 
     /// Removes and returns all reads when this node steps down.
-    pub(crate) fn take_all(&mut self) -> Vec<Reader> {
+    pub(crate) fn take_all(&mut self) -> Vec<PendingRead> {
         self.count = 0;
-        let mut all: Vec<Reader> = self.rounds.drain(..).flat_map(|round| round.readers).collect();
+        let mut all: Vec<PendingRead> = self.rounds.drain(..).flat_map(|round| round.readers).collect();
         all.extend(self.waiting.drain(..).map(|(_, reader)| reader));
         all
     }

@@ -3,7 +3,7 @@
 //! The steps must happen in this order (R15):
 //!
 //! 1. The chunks are written in order. Each is acknowledged once it is durable.
-//! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to`).
+//! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to_snapshot`).
 //! 3. When that is durable, the state machine loads the file ([`crate::SnapshotWork::Install`]).
 //! 4. Then the leader is notified, and applying continues.
 //!
@@ -17,7 +17,7 @@ use crate::bugs::Bug;
 use crate::core::Core;
 use crate::effects::{ChunkWrite, SnapshotWork};
 use crate::message::{AppendReply, Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
-use crate::types::{NodeId, Space, Token};
+use crate::types::{DiskSpaceLevel, NodeId, Token};
 
 /// A snapshot being received or installed.
 #[derive(Debug)]
@@ -25,12 +25,12 @@ pub(crate) struct IncomingSnapshot {
     meta: SnapshotMeta,
     /// Everything before this offset was submitted for writing.
     received: u64,
-    stage: Stage,
+    stage: InstallStage,
 }
 
 /// Progress of the installation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum InstallStage {
     /// Waiting for more chunks.
     Pieces,
     /// The last chunk is being written.
@@ -44,9 +44,12 @@ enum Stage {
 impl Core {
     /// Returns whether the log starts after a state that the state machine has not loaded yet.
     pub(crate) fn is_installing(&self) -> bool {
-        self.receiving
-            .as_ref()
-            .is_some_and(|receiving| matches!(receiving.stage, Stage::Resetting(_) | Stage::Installing))
+        self.receiving.as_ref().is_some_and(|receiving| {
+            matches!(
+                receiving.stage,
+                InstallStage::Resetting(_) | InstallStage::Installing
+            )
+        })
     }
 
     /// Handles a snapshot chunk from the current leader.
@@ -59,7 +62,7 @@ impl Core {
         if self.detect_snapshot_conflict(from, &chunk.meta) || self.conflict.is_some() {
             return;
         }
-        if self.covers(&chunk.meta) {
+        if self.log_covers_snapshot(&chunk.meta) {
             self.reply_installed(from, &chunk.meta);
             return;
         }
@@ -67,7 +70,7 @@ impl Core {
             self.reply_installing(from, &chunk);
             return;
         }
-        if self.space == Space::Critical {
+        if self.space == DiskSpaceLevel::Critical {
             self.reply(from, Body::AppendReply(AppendReply::NoSpace));
             return;
         }
@@ -79,7 +82,7 @@ impl Core {
             self.receiving = Some(IncomingSnapshot {
                 meta: chunk.meta.clone(),
                 received: 0,
-                stage: Stage::Pieces,
+                stage: InstallStage::Pieces,
             });
         }
         let asked = Some(chunk.offset);
@@ -119,22 +122,25 @@ impl Core {
     /// Writes a chunk if it is the next one.
     fn accept_chunk(&mut self, chunk: SnapshotChunk) {
         let token = self.writes.next_token();
-        let is_reset_early = self.has_bug(Bug::R15);
+        let is_reset_early = self.is_bug_injected(Bug::R15);
         let Some(receiving) = &mut self.receiving else {
             return;
         };
-        if receiving.stage != Stage::Pieces || chunk.data.is_empty() || chunk.offset != receiving.received {
+        if receiving.stage != InstallStage::Pieces
+            || chunk.data.is_empty()
+            || chunk.offset != receiving.received
+        {
             return;
         }
         receiving.received += chunk.data.len() as u64;
         let last = receiving.received == chunk.meta.size_bytes;
         if last {
-            receiving.stage = Stage::Completing(token);
+            receiving.stage = InstallStage::Completing(token);
         }
         let (offset, data) = match self.draft.chunk.take() {
             // Two consecutive chunks in one step batch are combined into one write.
             Some(earlier) if earlier.meta == chunk.meta && chunk.offset > 0 => {
-                (earlier.offset, joined(&earlier.data, &chunk.data))
+                (earlier.offset, concat_bytes(&earlier.data, &chunk.data))
             }
             _ => (chunk.offset, chunk.data),
         };
@@ -146,9 +152,9 @@ impl Core {
             last,
         });
         if is_reset_early {
-            self.reset_to(&meta);
+            self.reset_to_snapshot(&meta);
             if let Some(receiving) = &mut self.receiving {
-                receiving.stage = Stage::Resetting(token);
+                receiving.stage = InstallStage::Resetting(token);
             }
         }
     }
@@ -157,10 +163,10 @@ impl Core {
     pub(crate) fn advance_install(&mut self) {
         let Some(receiving) = &self.receiving else { return };
         match receiving.stage {
-            Stage::Completing(token) if self.writes.is_durable(token) => self.reset_log_to_snapshot(),
-            Stage::Resetting(token) if self.writes.is_durable(token) => {
+            InstallStage::Completing(token) if self.writes.is_durable(token) => self.reset_log_to_snapshot(),
+            InstallStage::Resetting(token) if self.writes.is_durable(token) => {
                 let meta = receiving.meta.clone();
-                self.set_stage(Stage::Installing);
+                self.set_stage(InstallStage::Installing);
                 self.making = None;
                 self.out.snapshot = Some(SnapshotWork::Install(meta));
             }
@@ -172,20 +178,24 @@ impl Core {
         let Some(receiving) = &self.receiving else { return };
         let meta = receiving.meta.clone();
         self.snapshot = Some(meta.clone());
-        if self.covers(&meta) {
+        if self.log_covers_snapshot(&meta) {
             self.receiving = None;
             return;
         }
         let token = self.writes.next_token();
-        self.reset_to(&meta);
-        self.set_stage(Stage::Resetting(token));
+        self.reset_to_snapshot(&meta);
+        self.set_stage(InstallStage::Resetting(token));
     }
 
     /// Discards a corrupt snapshot file. The leader gets no reply to the last chunk, resends it, learns that this node
     /// has stored nothing, and starts over.
     pub(crate) fn on_snapshot_rejected(&mut self, meta: &SnapshotMeta) {
         let is_received = |receiving: &IncomingSnapshot| {
-            receiving.meta == *meta && matches!(receiving.stage, Stage::Pieces | Stage::Completing(_))
+            receiving.meta == *meta
+                && matches!(
+                    receiving.stage,
+                    InstallStage::Pieces | InstallStage::Completing(_)
+                )
         };
         if self.receiving.as_ref().is_some_and(is_received) {
             self.receiving = None;
@@ -197,7 +207,7 @@ impl Core {
         let is_awaited = self
             .receiving
             .as_ref()
-            .is_some_and(|receiving| receiving.stage == Stage::Installing && receiving.meta == *meta);
+            .is_some_and(|receiving| receiving.stage == InstallStage::Installing && receiving.meta == *meta);
         if !is_awaited {
             return false;
         }
@@ -210,19 +220,19 @@ impl Core {
     }
 
     /// Returns whether the log, or the state before it, includes everything in the snapshot.
-    fn covers(&self, meta: &SnapshotMeta) -> bool {
+    fn log_covers_snapshot(&self, meta: &SnapshotMeta) -> bool {
         if self.is_installing() {
             return false;
         }
-        meta.last.index <= self.committed || self.log.holds(meta.last)
+        meta.last.index <= self.committed || self.log.contains_entry(meta.last)
     }
 
     /// Reports the snapshot as installed. This is an acknowledgement, so it is sent after all writes so far are
     /// durable.
     pub(crate) fn reply_installed(&mut self, to: NodeId, meta: &SnapshotMeta) {
         // A snapshot only contains committed entries, so a log that contains its last entry is committed up to there.
-        if self.log.holds(meta.last) {
-            self.commit_to(meta.last.index);
+        if self.log.contains_entry(meta.last) {
+            self.advance_commit_index(meta.last.index);
         }
         let index = meta.last.index;
         let reply = SnapshotReply {
@@ -238,7 +248,7 @@ impl Core {
         }
     }
 
-    fn set_stage(&mut self, stage: Stage) {
+    fn set_stage(&mut self, stage: InstallStage) {
         if let Some(receiving) = &mut self.receiving {
             receiving.stage = stage;
         }
@@ -251,11 +261,11 @@ fn is_valid_chunk(chunk: &SnapshotChunk) -> bool {
     let fits = end.is_some_and(|end| end <= chunk.meta.size_bytes);
     let is_plausible = chunk.meta.last.index.0 > 0
         && chunk.meta.last.index.0 < crate::core::TERM_AND_INDEX_MAX
-        && chunk.meta.configuration.is_sound();
+        && chunk.meta.configuration.is_well_formed();
     fits && is_plausible && chunk.checksum == crc32fast::hash(&chunk.data)
 }
 
-fn joined(first: &Bytes, second: &Bytes) -> Bytes {
+fn concat_bytes(first: &Bytes, second: &Bytes) -> Bytes {
     let mut both = BytesMut::with_capacity(first.len() + second.len());
     both.extend_from_slice(first);
     both.extend_from_slice(second);

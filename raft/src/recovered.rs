@@ -18,7 +18,7 @@ pub struct Identity {
 /// State recovered from disk. All of it must be durable and verified. The page cache alone is not sufficient, since it
 /// may contain data whose sync has failed; so the storage rewrites the newest part at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveredState {
     /// Term, vote and commit index.
     pub hard_state: HardState,
     /// The last entry that is no longer in the log.

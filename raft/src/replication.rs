@@ -7,19 +7,19 @@
 use crate::core::{Core, LoadPurpose};
 use crate::effects::LoadTarget;
 use crate::entry::Entry;
-use crate::input::Loaded;
+use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Append, Body, HeartbeatReply};
-use crate::progress::{Mode, Progress};
+use crate::progress::{Progress, ReplicationMode};
 use crate::send::OutgoingSnapshot;
-use crate::types::{EntryId, Index, LoadId, NodeId, Space};
+use crate::types::{DiskSpaceLevel, EntryId, Index, LoadId, NodeId};
 
 /// Maximum size of the entries in an append to a member whose disk is nearly full; the member enforces it as well.
 /// Commands that free space are small. Larger ones wait until there is enough space.
 pub(crate) const LOW_SPACE_BATCH_BYTES_MAX: usize = 64 << 10;
 
 /// The next message to send to a peer.
-enum Step {
+enum ReplicationStep {
     /// Send nothing until the peer replies.
     Wait,
     /// Send at most the commit index.
@@ -37,30 +37,31 @@ impl Leader {
     pub(crate) fn replicate(&mut self, core: &mut Core) {
         let ids: Vec<NodeId> = self.peers.keys().copied().collect();
         for id in ids {
-            self.replicate_to(core, id);
+            self.replicate_to_peer(core, id);
         }
     }
 
-    fn replicate_to(&mut self, core: &mut Core, id: NodeId) {
+    fn replicate_to_peer(&mut self, core: &mut Core, id: NodeId) {
         let round = self.round;
         loop {
             let Some(peer) = self.peers.get_mut(&id) else {
                 return;
             };
             match next_step(peer, core) {
-                Step::Wait => return,
-                Step::Idle => return announce_commit(core, id, peer, round),
-                Step::Probe => return probe(core, id, peer, round),
-                Step::Entries => {
+                ReplicationStep::Wait => return,
+                ReplicationStep::Idle => return announce_commit(core, id, peer, round),
+                ReplicationStep::Probe => return send_probe(core, id, peer, round),
+                ReplicationStep::Entries => {
                     if !send_entries(core, id, peer, round) {
                         return announce_commit(core, id, peer, round);
                     }
                 }
-                Step::Snapshot => {
-                    if !matches!(peer.mode, Mode::Snapshot(_)) {
+                ReplicationStep::Snapshot => {
+                    if !matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                         peer.inflight.clear();
                         peer.load = None;
-                        peer.mode = Mode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                        peer.mode =
+                            ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
                     }
                     return self.send_snapshot(core, id);
                 }
@@ -79,22 +80,22 @@ impl Leader {
             return;
         };
         match &mut peer.mode {
-            Mode::Probe { is_waiting, is_retry } => {
+            ReplicationMode::Probe { is_waiting, is_retry } => {
                 *is_retry |= *is_waiting;
                 *is_waiting = false;
             }
-            Mode::Replicate => {
+            ReplicationMode::Replicate => {
                 let is_unanswered = peer.next.prev() > peer.matched && reply.round > peer.sent_round;
                 let is_quiet = core.now - peer.sent_at >= u64::from(core.config.heartbeat_ticks);
                 if is_unanswered && is_quiet {
-                    send_empty(core, from, peer, round);
+                    send_empty_append(core, from, peer, round);
                 }
             }
-            Mode::Snapshot(_) => {}
+            ReplicationMode::Snapshot(_) => {}
         }
     }
 
-    pub(crate) fn on_rejected(&mut self, core: &mut Core, from: NodeId, asked: Index, hint: EntryId) {
+    pub(crate) fn on_append_rejected(&mut self, core: &mut Core, from: NodeId, asked: Index, hint: EntryId) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
@@ -103,16 +104,16 @@ impl Leader {
             return;
         }
         match peer.mode {
-            Mode::Probe { .. } if asked != peer.next.prev() => return,
-            Mode::Snapshot(_) => return,
-            Mode::Probe { .. } | Mode::Replicate => {}
+            ReplicationMode::Probe { .. } if asked != peer.next.prev() => return,
+            ReplicationMode::Snapshot(_) => return,
+            ReplicationMode::Probe { .. } | ReplicationMode::Replicate => {}
         }
         let meets_at = if hint.index < core.log.base().id.index {
             hint.index
         } else {
             core.log.last_possible_match(hint).index
         };
-        peer.probe_from(meets_at.next().min(asked));
+        peer.become_probe(meets_at.next().min(asked));
     }
 
     /// Handles a possible message loss: no in-flight message to the peer is relied on.
@@ -121,14 +122,20 @@ impl Leader {
             return;
         };
         match &mut peer.mode {
-            Mode::Probe { .. } => {}
-            Mode::Replicate => peer.restart_replication(),
-            Mode::Snapshot(sending) => sending.on_unreachable(),
+            ReplicationMode::Probe { .. } => {}
+            ReplicationMode::Replicate => peer.restart_replication(),
+            ReplicationMode::Snapshot(sending) => sending.on_unreachable(),
         }
     }
 
     /// Handles entries that were read for a peer.
-    pub(crate) fn on_entries_loaded(&mut self, core: &mut Core, id: NodeId, load: LoadId, loaded: Loaded) {
+    pub(crate) fn on_entries_loaded(
+        &mut self,
+        core: &mut Core,
+        id: NodeId,
+        load: LoadId,
+        loaded: LoadResult,
+    ) {
         let round = self.round;
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -138,17 +145,17 @@ impl Leader {
         }
         peer.load = None;
         match loaded {
-            Loaded::Entries(entries)
+            LoadResult::Entries(entries)
                 if entries_match_log(core, peer.next, &entries) && peer_has_space_for(peer, &entries[0]) =>
             {
-                send(core, id, peer, entries, round);
+                send_pipelined_entries(core, id, peer, entries, round);
             }
             // The entries were compacted in the meantime (then a snapshot follows), do not match the log, or are no
             // longer needed. Continue after the next heartbeat, so that a permanent failure does not cause a tight
             // loop.
             _ => {
-                peer.probe_from(peer.next);
-                peer.mode = Mode::Probe {
+                peer.become_probe(peer.next);
+                peer.mode = ReplicationMode::Probe {
                     is_waiting: true,
                     is_retry: true,
                 };
@@ -157,29 +164,29 @@ impl Leader {
     }
 }
 
-fn next_step(peer: &Progress, core: &Core) -> Step {
+fn next_step(peer: &Progress, core: &Core) -> ReplicationStep {
     let has_previous = core.log.term(peer.next.prev()).is_some();
     match &peer.mode {
-        Mode::Snapshot(_) => Step::Snapshot,
-        Mode::Probe { is_waiting: true, .. } if has_previous => Step::Wait,
-        _ if !has_previous => Step::Snapshot,
-        Mode::Probe { .. } => Step::Probe,
-        Mode::Replicate => {
+        ReplicationMode::Snapshot(_) => ReplicationStep::Snapshot,
+        ReplicationMode::Probe { is_waiting: true, .. } if has_previous => ReplicationStep::Wait,
+        _ if !has_previous => ReplicationStep::Snapshot,
+        ReplicationMode::Probe { .. } => ReplicationStep::Probe,
+        ReplicationMode::Replicate => {
             let is_full = peer
                 .inflight
                 .is_full(core.config.inflight_count_max, core.config.inflight_bytes_max);
             let has_entries = peer.next <= core.log.last().index;
             let is_blocked = is_full
                 || peer.load.is_some()
-                || peer.space == Space::Critical
+                || peer.space == DiskSpaceLevel::Critical
                 || core
                     .log
-                    .cached(peer.next)
+                    .cached_entry(peer.next)
                     .is_some_and(|entry| !peer_has_space_for(peer, entry));
             if has_entries && !is_blocked {
-                Step::Entries
+                ReplicationStep::Entries
             } else {
-                Step::Idle
+                ReplicationStep::Idle
             }
         }
     }
@@ -189,17 +196,19 @@ fn next_step(peer: &Progress, core: &Core) -> Step {
 /// heartbeat, and a large entry would be sent ten times a second in vain.
 fn peer_has_space_for(peer: &Progress, entry: &Entry) -> bool {
     match peer.space {
-        Space::Ample => true,
-        Space::Low => entry.size_bytes() <= LOW_SPACE_BATCH_BYTES_MAX,
-        Space::Critical => false,
+        DiskSpaceLevel::Ample => true,
+        DiskSpaceLevel::Low => entry.size_bytes() <= LOW_SPACE_BATCH_BYTES_MAX,
+        DiskSpaceLevel::Critical => false,
     }
 }
 
 /// Maximum size of an append to this peer.
 fn batch_bytes_max(peer: &Progress, core: &Core) -> usize {
     match peer.space {
-        Space::Ample => core.config.append_bytes_max,
-        Space::Low | Space::Critical => core.config.append_bytes_max.min(LOW_SPACE_BATCH_BYTES_MAX),
+        DiskSpaceLevel::Ample => core.config.append_bytes_max,
+        DiskSpaceLevel::Low | DiskSpaceLevel::Critical => {
+            core.config.append_bytes_max.min(LOW_SPACE_BATCH_BYTES_MAX)
+        }
     }
 }
 
@@ -207,8 +216,8 @@ fn batch_bytes_max(peer: &Progress, core: &Core) -> usize {
 fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) -> bool {
     let end = core.log.last().index.next();
     let bytes_max = batch_bytes_max(peer, core);
-    if let Some(entries) = core.log.cached_from(peer.next, end, bytes_max) {
-        send(core, id, peer, entries, round);
+    if let Some(entries) = core.log.cached_entries(peer.next, end, bytes_max) {
+        send_pipelined_entries(core, id, peer, entries, round);
         return true;
     }
     let stop = core.log.first_cached().min(end);
@@ -216,12 +225,12 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
         range: peer.next..stop,
         bytes_max,
     };
-    peer.load = Some(core.load(LoadPurpose::Peer(id), what));
+    peer.load = Some(core.request_disk_read(LoadPurpose::Peer(id), what));
     false
 }
 
 /// Sends entries from `next` on to a peer in replicate mode.
-fn send(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
+fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
     let last = entries.last().map(Entry::index).expect("a batch has an entry");
     let bytes = entries.iter().map(Entry::size_bytes).sum();
     send_append(core, id, peer, entries, round);
@@ -246,7 +255,7 @@ fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<En
     );
 }
 
-fn send_empty(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
+fn send_empty_append(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     if core.log.term(peer.next.prev()).is_some() {
         send_append(core, id, peer, Vec::new(), round);
     }
@@ -254,29 +263,30 @@ fn send_empty(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
 
 /// Announces the commit index immediately, because followers serve new data as soon as they know that it is committed.
 fn announce_commit(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
-    if matches!(peer.mode, Mode::Replicate) && peer.commit_told < core.committed {
-        send_empty(core, id, peer, round);
+    if matches!(peer.mode, ReplicationMode::Replicate) && peer.commit_told < core.committed {
+        send_empty_append(core, id, peer, round);
     }
 }
 
 /// Probes whether the logs match up to `next`. Includes the first entries if they are in memory, so that the no-op of a
 /// new leader needs no second round trip.
-fn probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
-    let Mode::Probe { is_retry, .. } = peer.mode else {
+fn send_probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
+    let ReplicationMode::Probe { is_retry, .. } = peer.mode else {
         return;
     };
     let end = core.log.last().index.next();
     let has_room = core
         .log
-        .cached(peer.next)
+        .cached_entry(peer.next)
         .is_some_and(|entry| peer_has_space_for(peer, entry));
     let entries = if is_retry || !has_room {
         None
     } else {
-        core.log.cached_from(peer.next, end, batch_bytes_max(peer, core))
+        core.log
+            .cached_entries(peer.next, end, batch_bytes_max(peer, core))
     };
     send_append(core, id, peer, entries.unwrap_or_default(), round);
-    peer.mode = Mode::Probe {
+    peer.mode = ReplicationMode::Probe {
         is_waiting: true,
         is_retry,
     };
@@ -291,7 +301,7 @@ pub(crate) fn entries_match_log(core: &Core, from: Index, entries: &[Entry]) -> 
     let mut previous = core.log.checksum(from.prev());
     for (expected, entry) in (from.0..).zip(entries) {
         let is_next = entry.index() == Index(expected) && previous.is_none_or(|it| it == entry.previous);
-        if !is_next || !core.log.holds(entry.id) || !entry.is_intact() {
+        if !is_next || !core.log.contains_entry(entry.id) || !entry.is_intact() {
             return false;
         }
         previous = Some(entry.checksum);

@@ -36,7 +36,7 @@ impl Timer {
     }
 
     /// Number of ticks that can pass without the timer expiring.
-    pub(crate) fn spare_ticks(&self) -> u32 {
+    pub(crate) fn ticks_before_expiry(&self) -> u32 {
         self.timeout.saturating_sub(self.elapsed + 1)
     }
 }

@@ -10,11 +10,11 @@ use std::collections::VecDeque;
 use crate::bugs::Bug;
 use crate::core::{Core, LoadPurpose, PendingSnapshot};
 use crate::effects::{LoadTarget, SnapshotWork};
-use crate::input::Loaded;
+use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
-use crate::progress::{Mode, Progress};
-use crate::types::{Index, LoadId, NodeId, Space};
+use crate::progress::{Progress, ReplicationMode};
+use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId};
 
 /// Progress of a snapshot being sent to a peer.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl OutgoingSnapshot {
     }
 
     /// Returns whether the reply proves that an earlier chunk was lost.
-    fn proves_loss(&mut self, reply: &SnapshotReply) -> bool {
+    fn proves_chunk_loss(&mut self, reply: &SnapshotReply) -> bool {
         let oldest = self.unanswered.pop_front();
         let asked = reply.asked.or(oldest).unwrap_or(self.sent);
         reply.next_offset < asked.min(self.sent) && self.rewound != Some(reply.next_offset)
@@ -101,14 +101,14 @@ impl Core {
         let base = self.log.base().id.index;
         if let Some(meta) = &self.snapshot
             && meta.last.index >= base
-            && self.log.holds(meta.last)
+            && self.log.contains_entry(meta.last)
         {
             return Some(meta.clone());
         }
-        let patience = u64::from(self.config.election_ticks) * SNAPSHOT_RETRY_TIMEOUTS;
+        let timeout = u64::from(self.config.election_ticks) * SNAPSHOT_RETRY_TIMEOUTS;
         if self
             .making
-            .is_none_or(|making| self.now - making.asked >= patience)
+            .is_none_or(|making| self.now - making.asked >= timeout)
         {
             let (asked, from) = (self.now, self.applied);
             let first = self.making.unwrap_or(PendingSnapshot { asked, from });
@@ -133,11 +133,11 @@ impl Core {
             meta.last.index,
             self.applying
         );
-        if let Some(configuration) = self.memberships.at(meta.last.index)
+        if let Some(configuration) = self.memberships.configuration_at_index(meta.last.index)
             && meta.last.index >= self.log.base().id.index
         {
             assert!(
-                self.log.holds(meta.last),
+                self.log.contains_entry(meta.last),
                 "the last entry of the snapshot is not in the log"
             );
             assert!(
@@ -170,7 +170,7 @@ impl Leader {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
         };
-        let Mode::Snapshot(sending) = &mut peer.mode else {
+        let ReplicationMode::Snapshot(sending) = &mut peer.mode else {
             return;
         };
         let sending = &mut **sending;
@@ -195,7 +195,10 @@ impl Leader {
         let chunk_bytes = core.config.chunk_bytes_max.max(1);
         let under_way = (sending.sent - sending.acked).div_ceil(chunk_bytes as u64);
         let is_full = under_way >= core.config.chunk_inflight_max.max(1) as u64;
-        if is_full || sending.sent >= meta.size_bytes || peer.load.is_some() || peer.space == Space::Critical
+        if is_full
+            || sending.sent >= meta.size_bytes
+            || peer.load.is_some()
+            || peer.space == DiskSpaceLevel::Critical
         {
             return;
         }
@@ -205,11 +208,11 @@ impl Leader {
             offset: sending.sent,
             bytes_max: chunk_bytes,
         };
-        peer.load = Some(core.load(LoadPurpose::Chunk(id), what));
+        peer.load = Some(core.request_disk_read(LoadPurpose::Chunk(id), what));
     }
 
     /// Handles a chunk that was read for a peer.
-    pub(crate) fn on_chunk_loaded(&mut self, core: &mut Core, id: NodeId, load: LoadId, loaded: Loaded) {
+    pub(crate) fn on_chunk_loaded(&mut self, core: &mut Core, id: NodeId, load: LoadId, loaded: LoadResult) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
         };
@@ -217,13 +220,13 @@ impl Leader {
             return;
         }
         peer.load = None;
-        let Mode::Snapshot(sending) = &mut peer.mode else {
+        let ReplicationMode::Snapshot(sending) = &mut peer.mode else {
             return;
         };
         let Some(meta) = sending.meta.clone() else { return };
         let rest = meta.size_bytes - sending.sent;
         match loaded {
-            Loaded::Chunk(data) if !data.is_empty() && data.len() as u64 <= rest => {
+            LoadResult::Chunk(data) if !data.is_empty() && data.len() as u64 <= rest => {
                 let offset = sending.sent;
                 record_sent_offset(&mut sending.unanswered, offset);
                 sending.sent += data.len() as u64;
@@ -243,7 +246,7 @@ impl Leader {
                 if core.snapshot.as_ref() == Some(&meta) {
                     core.snapshot = None;
                 }
-                peer.mode = Mode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
             }
         }
     }
@@ -253,7 +256,7 @@ impl Leader {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;
         };
-        let Mode::Snapshot(sending) = &mut peer.mode else {
+        let ReplicationMode::Snapshot(sending) = &mut peer.mode else {
             return;
         };
         if sending.meta.as_ref().is_none_or(|meta| meta.last != reply.last) {
@@ -262,8 +265,8 @@ impl Leader {
         sending.idle = 0;
         if let Some(index) = reply.installed {
             if index <= last {
-                installed(peer, index);
-                self.advance(core, from);
+                resume_after_snapshot(peer, index);
+                self.on_match_index_changed(core, from);
             }
             return;
         }
@@ -274,7 +277,7 @@ impl Leader {
             sending.acked = reply.next_offset;
         }
         let is_first = !sending.is_known;
-        let is_lost = sending.proves_loss(&reply);
+        let is_lost = sending.proves_chunk_loss(&reply);
         // After `sent` was rewound, an earlier copy of the next chunk can still arrive. The peer is then ahead of
         // `sent`.
         let is_ahead = reply.next_offset > sending.sent;
@@ -293,7 +296,7 @@ impl Leader {
     pub(crate) fn tick_snapshots(&mut self, core: &Core) {
         let patience_max = core.config.election_ticks * PROGRESS_QUERY_TIMEOUTS_MAX;
         for peer in self.peers.values_mut() {
-            let Mode::Snapshot(sending) = &mut peer.mode else {
+            let ReplicationMode::Snapshot(sending) = &mut peer.mode else {
                 continue;
             };
             sending.idle += 1;
@@ -312,11 +315,11 @@ impl Leader {
     /// space of this node limits how much is kept; beyond that, the member starts again with a newer snapshot.
     pub(crate) fn compaction_limit(&mut self, core: &Core, wanted: Index) -> Index {
         let mut limit = wanted;
-        if core.space == Space::Ample {
+        if core.space == DiskSpaceLevel::Ample {
             let needed = self
                 .peers
                 .values()
-                .filter_map(|peer| needs_log_after(peer, core))
+                .filter_map(|peer| required_log_start(peer, core))
                 .min();
             limit = needed
                 .map_or(wanted, |needed| wanted.min(needed))
@@ -324,11 +327,11 @@ impl Leader {
                 .min(wanted);
         }
         for peer in self.peers.values_mut() {
-            if let Mode::Snapshot(sending) = &peer.mode
+            if let ReplicationMode::Snapshot(sending) = &peer.mode
                 && sending.meta().is_some_and(|meta| meta.last.index < limit)
             {
                 peer.load = None;
-                peer.mode = Mode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
             }
         }
         limit
@@ -337,22 +340,24 @@ impl Leader {
 
 /// The index after which a member still needs the log. `None` if the member has been unresponsive for too long, or if
 /// the index is unknown.
-fn needs_log_after(peer: &Progress, core: &Core) -> Option<Index> {
+fn required_log_start(peer: &Progress, core: &Core) -> Option<Index> {
     if !peer.is_active(core.now, core.config.election_ticks * UNRESPONSIVE_TIMEOUTS_MAX) {
         return None;
     }
     match &peer.mode {
-        Mode::Snapshot(_) if core.has_bug(Bug::R55) => None,
-        Mode::Snapshot(sending) => match sending.meta() {
+        ReplicationMode::Snapshot(_) if core.is_bug_injected(Bug::R55) => None,
+        ReplicationMode::Snapshot(sending) => match sending.meta() {
             Some(meta) => Some(meta.last.index),
             None => core.making.map(|making| making.from),
         },
-        Mode::Probe { .. } | Mode::Replicate => (peer.matched > Index(0)).then_some(peer.matched),
+        ReplicationMode::Probe { .. } | ReplicationMode::Replicate => {
+            (peer.matched > Index(0)).then_some(peer.matched)
+        }
     }
 }
 
 /// Resumes log replication for a peer that has installed the snapshot or does not need it.
-fn installed(peer: &mut Progress, index: Index) {
+fn resume_after_snapshot(peer: &mut Progress, index: Index) {
     peer.acknowledge(index);
-    peer.probe_from(index.next());
+    peer.become_probe(index.next());
 }

@@ -3,7 +3,7 @@
 use crate::conflict::Conflict;
 use crate::effects::RoleKind;
 use crate::membership::Configuration;
-use crate::types::{Boot, Index, NodeId, Space, Term};
+use crate::types::{Boot, DiskSpaceLevel, Index, NodeId, Term};
 
 /// State of the core.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,5 +55,5 @@ pub struct PeerStatus {
     /// Whether the peer may have lost acknowledged entries and therefore does not count towards a quorum.
     pub suspect: bool,
     /// Free space on the peer's disk.
-    pub space: Space,
+    pub space: DiskSpaceLevel,
 }

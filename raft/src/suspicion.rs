@@ -18,12 +18,12 @@ use crate::types::{EntryId, Index, NodeId, Term};
 
 impl Core {
     /// The last entry that member `id` has acknowledged to this leader; `index` is its index.
-    pub(crate) fn last_acknowledged_by(&self, id: NodeId, index: Index) -> Option<AcknowledgedEntry> {
-        if index == Index(0) || self.has_bug(Bug::R53) {
+    pub(crate) fn last_acknowledged_entry(&self, id: NodeId, index: Index) -> Option<AcknowledgedEntry> {
+        if index == Index(0) || self.is_bug_injected(Bug::R53) {
             return None;
         }
         let term = self.log.term(index).unwrap_or(Term(0));
-        let incarnation = self.configuration().incarnation_of(id)?;
+        let incarnation = self.configuration().member_incarnation(id)?;
         Some(AcknowledgedEntry {
             incarnation,
             entry: EntryId { term, index },

@@ -7,8 +7,8 @@ use crate::core::Core;
 use crate::error::Refusal;
 use crate::leader::Leader;
 use crate::message::Body;
-use crate::progress::Mode;
-use crate::types::{NodeId, ProposalId, Space};
+use crate::progress::ReplicationMode;
+use crate::types::{DiskSpaceLevel, NodeId, ProposalId};
 
 /// A transfer in progress.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,7 @@ impl Leader {
     /// Starts a requested transfer.
     pub(crate) fn start_transfer(&mut self, core: &mut Core, id: ProposalId, to: Option<NodeId>) {
         if let Err(refusal) = self.try_transfer(core, to) {
-            core.outcome(id, Err(refusal));
+            core.emit_proposal_outcome(id, Err(refusal));
         }
     }
 
@@ -91,9 +91,9 @@ impl Leader {
         core.configuration().voters.contains(&id)
             && self.peers.get(&id).is_some_and(|peer| {
                 peer.suspect.is_none()
-                    && peer.space == Space::Ample
+                    && peer.space == DiskSpaceLevel::Ample
                     && peer.is_active(core.now, core.config.election_ticks)
-                    && !matches!(peer.mode, Mode::Snapshot(_))
+                    && !matches!(peer.mode, ReplicationMode::Snapshot(_))
             })
     }
 

@@ -117,7 +117,7 @@ pub struct Checksum(pub u32);
 
 /// Free space on the disk with the log, as measured by the node itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Space {
+pub enum DiskSpaceLevel {
     /// More than the reserve is free.
     #[default]
     Ample,

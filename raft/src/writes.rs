@@ -71,7 +71,7 @@ impl Writes {
         self.is_vote_submitted(term, vote) && self.is_durable(self.promise_token)
     }
 
-    pub(crate) fn submitted(&self) -> Index {
+    pub(crate) fn last_submitted_index(&self) -> Index {
         self.submitted
     }
 

@@ -37,39 +37,39 @@ use sim::batch::{self, Batch, env_number};
 use sim::world::SimOptions;
 
 /// Number of steps per seed before the healing phase.
-const STEPS: u64 = 5_000;
+const STEPS_PER_SEED: u64 = 5_000;
 
 /// Number of seeds that are the same in every CI run, and (below) of seeds that differ in each run.
 const FIXED_SEEDS: u64 = 2_000;
-const FRESH_SEEDS: u64 = 600;
+const RANDOM_SEED_COUNT: u64 = 600;
 
 #[test]
-fn fixed_seeds() {
+fn invariants_hold_for_fixed_seeds() {
     let batch = Batch {
         first: 0,
         seeds: FIXED_SEEDS,
-        steps: env_number("SIM_STEPS").unwrap_or(STEPS),
+        steps: env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED),
     };
     batch::assert_batch_passes("fixed", &batch);
 }
 
 #[test]
-fn fresh_seeds() {
+fn invariants_hold_for_random_seeds() {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let first = since_epoch.expect("a clock after 1970").as_nanos() as u64;
-    let seeds = env_number("SIM_SEEDS").unwrap_or(FRESH_SEEDS);
+    let seeds = env_number("SIM_SEEDS").unwrap_or(RANDOM_SEED_COUNT);
     let batch = Batch {
         first,
         seeds,
-        steps: env_number("SIM_STEPS").unwrap_or(STEPS),
+        steps: env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED),
     };
     batch::assert_batch_passes("fresh", &batch);
 }
 
 #[test]
-fn one_seed() {
+fn single_seed_is_reproducible() {
     let seed = env_number("SIM_SEED").unwrap_or(1);
-    let steps = env_number("SIM_STEPS").unwrap_or(STEPS);
+    let steps = env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED);
     let trace = std::env::var("SIM_TRACE").is_ok();
     let outcome = batch::run_seed(
         seed,
@@ -89,7 +89,7 @@ fn one_seed() {
 
 /// Each bug injected into the simulated storage, state machine or runtime is detected within the fixed seeds of CI.
 #[test]
-fn seeded_bugs_around_the_core_are_found() {
+fn injected_driver_bugs_are_detected() {
     for bug in sim::bug::SimBug::ALL {
         batch::assert_bug_detected(
             &format!("{bug:?}"),
@@ -98,7 +98,7 @@ fn seeded_bugs_around_the_core_are_found() {
                 ..SimOptions::default()
             },
             FIXED_SEEDS,
-            STEPS,
+            STEPS_PER_SEED,
         );
     }
 }
@@ -106,7 +106,7 @@ fn seeded_bugs_around_the_core_are_found() {
 /// Each bug injected into the core is detected within the fixed seeds of CI.
 #[cfg(feature = "seeded-bugs")]
 #[test]
-fn seeded_bugs_of_the_core_are_found() {
+fn injected_core_bugs_are_detected() {
     for bug in raft::Bug::ALL {
         batch::assert_bug_detected(
             &format!("{bug:?}"),
@@ -115,7 +115,7 @@ fn seeded_bugs_of_the_core_are_found() {
                 ..SimOptions::default()
             },
             FIXED_SEEDS,
-            STEPS,
+            STEPS_PER_SEED,
         );
     }
 }

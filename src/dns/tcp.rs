@@ -15,7 +15,7 @@ use super::{DnsResponder, SOCKET_ERROR_DELAY};
 use engine::clock;
 use engine::metrics::DnsOutcome;
 use engine::shutdown::Shutdown;
-use engine::zone::{QUERY_BYTES_MAX, Scratch, Transport};
+use engine::zone::{QUERY_BYTES_MAX, ResponseBuffers, Transport};
 
 /// Maximum number of connections. An additional one evicts the longest-idle connection, so that idle connections never
 /// lock out a client. Their file descriptors are among those that the node reserves for itself.
@@ -25,7 +25,7 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Accepts connections; never returns.
 pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, tasks: Shutdown) {
-    let began = clock::now();
+    let started = clock::now();
     let mut open: Vec<(Arc<AtomicU64>, JoinHandle<()>)> = Vec::new();
     loop {
         let (stream, asker) = match listener.accept().await {
@@ -46,8 +46,8 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<DnsResponder>, ta
             let _aborted = task.await;
             answerer.counters.evicted.fetch_add(1, Relaxed);
         }
-        let connection = Connection::new(stream, asker.ip(), began, Arc::clone(&answerer));
-        let (heard_us, stopped) = (Arc::clone(&connection.heard_us), tasks.begun());
+        let connection = Connection::new(stream, asker.ip(), started, Arc::clone(&answerer));
+        let (heard_us, stopped) = (Arc::clone(&connection.heard_us), tasks.wait_for_signal());
         let task = tasks.spawn(async move {
             tokio::select! {
                 () = stopped => {}
@@ -94,7 +94,7 @@ impl Connection {
             return error;
         }
         loop {
-            match timeout(EXCHANGE_TIMEOUT, self.exchange()).await {
+            match timeout(EXCHANGE_TIMEOUT, self.serve_next_query()).await {
                 // A large response takes a fraction of a millisecond, and a client may pipeline thousands of queries.
                 Ok(Ok(())) => tokio::task::yield_now().await,
                 Ok(Err(error)) => return error,
@@ -103,7 +103,7 @@ impl Connection {
         }
     }
 
-    async fn exchange(&mut self) -> io::Result<()> {
+    async fn serve_next_query(&mut self) -> io::Result<()> {
         let length = usize::from(self.stream.read_u16().await?);
         let mut buffer = [0; QUERY_BYTES_MAX];
         let Some(message) = buffer.get_mut(..length) else {
@@ -112,14 +112,16 @@ impl Connection {
         };
         self.stream.read_exact(message).await?;
         self.record_activity();
-        let framed = self.answer(message)?;
+        let framed = self.build_tcp_response(message)?;
         self.stream.write_all(&framed).await
     }
 
     /// Builds the length-prefixed response. An idle connection retains no response buffer.
-    fn answer(&self, message: &[u8]) -> io::Result<Vec<u8>> {
-        let scratch = &mut Scratch::default();
-        let outcome = self.answerer.answer(message, self.asker, Transport::Tcp, scratch);
+    fn build_tcp_response(&self, message: &[u8]) -> io::Result<Vec<u8>> {
+        let scratch = &mut ResponseBuffers::default();
+        let outcome = self
+            .answerer
+            .build_response(message, self.asker, Transport::Tcp, scratch);
         self.answerer.counters.count_tcp(outcome);
         match u16::try_from(scratch.answer().len()) {
             Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.answer()].concat()),

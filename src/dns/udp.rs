@@ -10,15 +10,15 @@ use tokio::time::sleep;
 use super::{DnsResponder, SOCKET_ERROR_DELAY};
 use engine::clock;
 use engine::metrics::DnsOutcome;
-use engine::zone::{Budgets, Scratch, Transport};
+use engine::zone::{AddressRateLimits, ResponseBuffers, Transport};
 
 /// Large enough for any datagram, because Windows reports an error for one that exceeds the buffer.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
 
 /// Serves UDP queries. Never returns.
 pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
-    let (mut buffer, mut scratch) = (vec![0; DATAGRAM_BYTES_MAX], Scratch::default());
-    let (mut budgets, began) = (Budgets::default(), clock::now());
+    let (mut buffer, mut scratch) = (vec![0; DATAGRAM_BYTES_MAX], ResponseBuffers::default());
+    let (mut budgets, started) = (AddressRateLimits::default(), clock::now());
     loop {
         let (length, asker) = match socket.recv_from(&mut buffer).await {
             Ok(received) => received,
@@ -30,8 +30,8 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
                 continue;
             }
         };
-        let now_ms = (clock::now() - began).as_millis() as u64;
-        if answerer.has_pressure() && !budgets.admit_under_pressure(now_ms, asker.ip()) {
+        let now_ms = (clock::now() - started).as_millis() as u64;
+        if answerer.is_node_overloaded() && !budgets.admit_query_under_overload(now_ms, asker.ip()) {
             answerer.counters.count_udp(DnsOutcome::Shed);
             continue;
         }
@@ -39,7 +39,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
             budgets: &mut budgets,
             now_ms,
         };
-        let outcome = answerer.answer(&buffer[..length], asker.ip(), transport, &mut scratch);
+        let outcome = answerer.build_response(&buffer[..length], asker.ip(), transport, &mut scratch);
         answerer.counters.count_udp(outcome);
         if !scratch.answer().is_empty()
             && let Err(error) = socket.send_to(scratch.answer(), asker).await

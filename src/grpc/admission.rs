@@ -11,7 +11,7 @@ use std::task::Poll;
 
 use serde::Deserialize;
 
-use super::dispatch::{self, Call, EncodedResponse, Row};
+use super::dispatch::{self, Call, EncodedResponse, HandlerEntry};
 use super::guard;
 use crate::service::clients::admission::{
     AdmissionPermit, Client, ConnectionSlot, ExemptRequest, PendingRequest, Request,
@@ -22,24 +22,24 @@ use engine::metrics::Grpc;
 
 /// Runs a handler once its request is admitted. `is_full` means that the node has no capacity for additional requests.
 pub(super) async fn run(
-    row: &'static Row,
+    row: &'static HandlerEntry,
     mut call: Call,
-    seat: &ConnectionSlot,
+    slot: &ConnectionSlot,
     tally: ClientCounterKey,
     is_full: bool,
 ) -> EncodedResponse {
     let services = Arc::clone(call.services());
     let admission = &services.clients.admission;
     let lifeline = exempt_request(row.name, call.payload.json());
-    let lifeline = lifeline.filter(|lifeline| admission.try_exempt(seat, *lifeline));
+    let lifeline = lifeline.filter(|lifeline| admission.try_exempt(slot, *lifeline));
     let credentials = guard::credentials(&call.payload);
     let who = services
         .access
-        .bearer(credentials.token, guard::address(&call))
+        .token_identity(credentials.token, guard::address(&call))
         .await;
     let arrival = PendingRequest {
         request: Request {
-            client: client(&call),
+            client: admission_client(&call),
             // The password is verified later. A client gains nothing by claiming another user name.
             user: credentials
                 .login
@@ -57,7 +57,7 @@ pub(super) async fn run(
         Err(Error::Overloaded(TOO_MANY_REQUESTS_MESSAGE.to_owned()))
     } else {
         let _waiting = AdmissionWaitGuard::begin(&call.gateway.metrics);
-        admission.admit(seat, &arrival).await
+        admission.admit(slot, &arrival).await
     };
     call.admitted = turn
         .as_ref()
@@ -78,7 +78,7 @@ pub(super) async fn run(
 pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str = "too many concurrent requests, nothing was done";
 
 /// The client that a request is accounted to.
-pub(super) fn client(call: &Call) -> Client {
+pub(super) fn admission_client(call: &Call) -> Client {
     let address = guard::address(call);
     let mut proxies = call.services().node.trusted.proxies.iter();
     Client {

@@ -28,11 +28,11 @@ pub(super) const CONNECTION_BODIES_BYTES_MAX: usize = 32 << 20;
 /// A message up to this size is not counted if it arrives in one piece. Incomplete messages are always counted, even
 /// small ones: otherwise a thousand unfinished streams of 64 KiB would use 64 MiB for a single connection. The
 /// flow-control windows do not prevent this, because they are released as bytes arrive.
-const SMALL_BYTES_MAX: usize = 64 << 10;
+const UNCOUNTED_MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Minimum number of bytes reserved at a time.
-pub(super) const STEP_BYTES: usize = 4 << 10;
+pub(super) const RESERVATION_STEP_BYTES: usize = 4 << 10;
 /// Granularity of the memory budget, in bytes.
-const UNIT_BYTES: usize = 1 << 10;
+const BUDGET_UNIT_BYTES: usize = 1 << 10;
 
 /// Memory budget for the messages being read in this process.
 #[derive(Clone, Debug)]
@@ -40,12 +40,12 @@ pub(super) struct Budget(Arc<Semaphore>);
 
 impl Budget {
     pub(super) fn new(bytes: usize) -> Budget {
-        Budget(Arc::new(Semaphore::new(bytes / UNIT_BYTES)))
+        Budget(Arc::new(Semaphore::new(bytes / BUDGET_UNIT_BYTES)))
     }
 
     /// Reserves this number of bytes if they are available.
-    pub(super) fn take(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let units = u32::try_from(bytes.div_ceil(UNIT_BYTES)).ok()?;
+    pub(super) fn try_reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let units = u32::try_from(bytes.div_ceil(BUDGET_UNIT_BYTES)).ok()?;
         Arc::clone(&self.0).try_acquire_many_owned(units).ok()
     }
 }
@@ -72,9 +72,9 @@ impl BodyReservation {
         if bytes <= self.bytes {
             return Ok(());
         }
-        let step = (bytes - self.bytes).max(STEP_BYTES);
+        let step = (bytes - self.bytes).max(RESERVATION_STEP_BYTES);
         for (budget, taken) in self.budgets.iter().zip(&mut self.taken) {
-            let more = budget.take(step).ok_or(BodyError::NoRoom)?;
+            let more = budget.try_reserve(step).ok_or(BodyError::NoRoom)?;
             match taken {
                 Some(taken) => taken.merge(more),
                 None => *taken = Some(more),
@@ -97,7 +97,7 @@ pub(super) enum Encoding {
 }
 
 impl Encoding {
-    pub(super) fn of(headers: &HeaderMap) -> Encoding {
+    pub(super) fn from_headers(headers: &HeaderMap) -> Encoding {
         const GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
         match headers.get(GRPC_ENCODING).map(http::HeaderValue::as_bytes) {
             None | Some(b"identity") => Encoding::Identity,
@@ -158,7 +158,7 @@ pub(super) struct Body {
 ///
 /// # Cancel safety
 /// Not cancel safe: bytes already read are lost, and the stream cannot be used any more.
-pub(super) async fn read_one(
+pub(super) async fn read_unary_message(
     body: &mut RecvStream,
     encoding: Encoding,
     mut room: BodyReservation,
@@ -171,9 +171,9 @@ pub(super) async fn read_one(
         read += chunk.len();
         decoder.push(chunk);
         let frame = decoder.next_frame()?;
-        if frame.is_none() || read > SMALL_BYTES_MAX {
+        if frame.is_none() || read > UNCOUNTED_MESSAGE_BYTES_MAX {
             // Memory is reserved for the announced length before the bytes arrive.
-            room.grow_to(read.max(decoder.buffered_bytes().min(SMALL_BYTES_MAX)))?;
+            room.grow_to(read.max(decoder.buffered_bytes().min(UNCOUNTED_MESSAGE_BYTES_MAX)))?;
         }
         let Some(frame) = frame else { continue };
         let is_compressed = frame.compressed;
@@ -278,19 +278,19 @@ mod tests {
                 .grow_to(40 << 10)
                 .is_err()
         );
-        assert!(connection.take(25 << 10).is_none());
+        assert!(connection.try_reserve(25 << 10).is_none());
         let other = Budget::new(64 << 10);
         BodyReservation::new(&other, &process).grow_to(60 << 10).unwrap();
         drop(room);
-        assert!(connection.take(64 << 10).is_some() && process.take(1 << 20).is_some());
+        assert!(connection.try_reserve(64 << 10).is_some() && process.try_reserve(1 << 20).is_some());
     }
 
     #[test]
     fn dropped_reservation_returns_to_budget() {
         let budget = Budget::new(10 << 10);
-        let taken = budget.take(9 << 10).unwrap();
-        assert!(budget.take(2 << 10).is_none());
+        let taken = budget.try_reserve(9 << 10).unwrap();
+        assert!(budget.try_reserve(2 << 10).is_none());
         drop(taken);
-        assert!(budget.take(10 << 10).is_some());
+        assert!(budget.try_reserve(10 << 10).is_some());
     }
 }

@@ -19,27 +19,27 @@ const CLIENTS_MAX: usize = 100;
 const RESPONSES_BYTES_MAX: usize = 4 << 20;
 
 /// The client caches that are queried: configs in memory, and configs in snapshot files.
-const KINDS: [&str; 2] = ["cacheData", "snapshotData"];
+const CLIENT_CACHE_KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 
 impl Client {
     /// Returns whether the query applies to this client. SDKs also have connections for naming, which they label as
     /// such.
     fn is_config_client_at(&self, ip: &str) -> bool {
         let is_there = address::same_host(&self.setup.client_ip, ip)
-            || address::ip(ip) == Some(self.remote.ip().to_canonical());
+            || address::parse_ip(ip) == Some(self.remote.ip().to_canonical());
         is_there && self.setup.label("module").is_none_or(|module| module != "naming")
     }
 
     async fn config_metrics(&self, asked: &ClientMetricsRequest) -> Option<Vec<u8>> {
         let keys = asked.keys.iter();
         let asked = keys.flat_map(|key| {
-            KINDS.map(|kind| MetricsKey {
+            CLIENT_CACHE_KINDS.map(|kind| MetricsKey {
                 kind: kind.into(),
                 key: key.as_str().into(),
             })
         });
         let asked = asked.collect();
-        let answer = self.ask(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
+        let answer = self.send_request(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
             request_id: Some(id),
             metrics_keys: asked,
             ..ClientConfigMetricRequest::default()
@@ -63,7 +63,7 @@ pub(super) async fn config_metrics(
         .map(|client| {
             let asked = Arc::clone(&asked);
             clients
-                .stopping()
+                .shutdown_signal()
                 .spawn(async move { client.config_metrics(&asked).await })
         })
         .collect();

@@ -25,7 +25,7 @@ pub struct Client {
     /// Remote address of the connection.
     pub remote: SocketAddr,
     /// Data sent by the client when it registered.
-    pub setup: Setup,
+    pub setup: ClientSetup,
     /// Registration time, as Unix time in milliseconds.
     pub registered_ms: i64,
     pub(super) line: Arc<ConnectionHandle>,
@@ -45,7 +45,7 @@ pub struct Client {
 
 /// Data that a client sends when it registers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Setup {
+pub struct ClientSetup {
     /// The address that the client reports, or the socket address if it reports none. Behind NAT, many clients share
     /// the latter.
     pub client_ip: Box<str>,
@@ -61,7 +61,7 @@ pub struct Setup {
     pub abilities: Option<BTreeMap<Box<str>, bool>>,
 }
 
-impl Setup {
+impl ClientSetup {
     /// The value of a label. The name is case-insensitive.
     pub fn label(&self, name: &str) -> Option<&str> {
         let mut labels = self.labels.iter();
@@ -87,7 +87,7 @@ impl Client {
     pub(super) fn new(
         id: Arc<str>,
         line: Arc<ConnectionHandle>,
-        setup: Setup,
+        setup: ClientSetup,
         queue: Arc<MessageQueue>,
         metrics: Arc<Grpc>,
     ) -> Client {
@@ -160,7 +160,7 @@ impl Client {
     /// Drops all state kept for the client. Returns false if it was already dropped.
     fn drop_extensions(&self) -> bool {
         let kept = self.extensions().take();
-        self.pushes.end();
+        self.pushes.fail_all_pending();
         // The state is dropped after the lock is released, because destructors may access the client.
         kept.is_some()
     }
@@ -207,27 +207,27 @@ impl Connections {
     pub(super) fn on_new_credentials(&self, client: &Arc<Client>) {
         let lacks = client.lacks_rights.load(Ordering::Acquire);
         if lacks && !client.is_to_be_reviewed.swap(true, Ordering::AcqRel) {
-            self.reviews().push(Arc::clone(client));
+            self.pending_permission_checks().push(Arc::clone(client));
         }
     }
 
     /// Records that a request caused pushes to be withheld from the client. Its permissions are rechecked, since they
     /// may have changed in the meantime.
-    pub(super) fn mark_withheld(&self, client: &Arc<Client>) {
+    pub(super) fn record_withheld_pushes(&self, client: &Arc<Client>) {
         client.lacks_rights.store(true, Ordering::Release);
         self.on_new_credentials(client);
     }
 
     /// Takes the clients that were queued for a permission recheck since the last call.
-    pub(super) fn take_reviews(&self) -> Vec<Arc<Client>> {
-        let clients = std::mem::take(&mut *self.reviews());
+    pub(super) fn take_pending_permission_checks(&self) -> Vec<Arc<Client>> {
+        let clients = std::mem::take(&mut *self.pending_permission_checks());
         for client in &clients {
             client.is_to_be_reviewed.store(false, Ordering::Release);
         }
         clients
     }
 
-    fn reviews(&self) -> MutexGuard<'_, Vec<Arc<Client>>> {
+    fn pending_permission_checks(&self) -> MutexGuard<'_, Vec<Arc<Client>>> {
         self.to_review.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -253,7 +253,7 @@ impl Connections {
         &self.metrics
     }
 
-    pub(super) fn stopping(&self) -> &Shutdown {
+    pub(super) fn shutdown_signal(&self) -> &Shutdown {
         &self.stopping
     }
 

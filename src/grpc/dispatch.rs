@@ -20,10 +20,10 @@ use super::frame::Frame;
 use super::gateway::Gateway;
 use super::permissions::ClientPermissions;
 use crate::api_code;
-use crate::service::access::{Area, Identity};
+use crate::service::access::{ApiArea, Identity};
 use crate::service::base::caller::{Authorization, RequestInfo};
 use crate::service::clients::Clients;
-use crate::service::clients::admission::{COST_BYTES, ConnectionSlot};
+use crate::service::clients::admission::{ConnectionSlot, RESPONSE_BYTES_PER_COST_UNIT};
 use crate::service::clients::busiest::CountedRequest;
 use crate::service::{Caller, Services};
 use domain::access::{Kind, VisibilityFilter};
@@ -36,7 +36,7 @@ use engine::shutdown::Shutdown;
 
 /// A request type and its handler. Handlers define their rows with `rows!`.
 #[derive(Debug)]
-pub struct Row {
+pub struct HandlerEntry {
     /// Name of the type in the metadata of a payload.
     pub name: &'static str,
     pub(super) run: fn(Call) -> BoxFuture<'static, EncodedResponse>,
@@ -105,11 +105,14 @@ impl Call {
 
     /// Like `caller`, but the service layer records the denials. Used for requests whose resources are known only to
     /// the service layer.
-    pub fn observed_caller(&self) -> Caller {
+    pub fn caller_recording_denials(&self) -> Caller {
         let mut caller = self.caller();
         // The access check has already recorded clients without credentials.
         let is_recorded = caller.who != Identity::Nobody
-            && self.gateway.access().is_some_and(|access| access.is_observing());
+            && self
+                .gateway
+                .access()
+                .is_some_and(|access| access.is_recording_unauthorized_requests());
         caller.asked = is_recorded.then(|| {
             Arc::new(RequestInfo {
                 client: self.client.setup.version.to_string(),
@@ -122,23 +125,27 @@ impl Call {
     }
 
     /// The filter for lists of this kind in a namespace, according to the caller's permissions.
-    pub(super) fn visible(&self, kind: Kind, namespace: &NamespaceId) -> Result<VisibilityFilter, Failure> {
+    pub(super) fn visibility_filter(
+        &self,
+        kind: Kind,
+        namespace: &NamespaceId,
+    ) -> Result<VisibilityFilter, Failure> {
         let access = self
             .gateway
             .access()
-            .filter(|access| access.requires_auth(Area::Applications));
+            .filter(|access| access.requires_auth(ApiArea::Applications));
         let Some(access) = access else {
             return Ok(VisibilityFilter::everything());
         };
         let nobody = Identity::Nobody;
         let who = self.who.get().unwrap_or(&nobody);
-        let visible = access.visible(who, kind, Some(namespace.as_str()));
+        let visible = access.visibility_filter(who, kind, Some(namespace.as_str()));
         visible.map_err(super::guard::denied_failure)
     }
 
     /// The permissions that determine which pushes the client may receive on its connection.
-    pub(super) fn rights(&self) -> ClientPermissions<'_> {
-        ClientPermissions::of(self.gateway.access(), &self.client)
+    pub(super) fn client_permissions(&self) -> ClientPermissions<'_> {
+        ClientPermissions::for_client(self.gateway.access(), &self.client)
     }
 
     /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if no compression
@@ -159,7 +166,7 @@ impl Call {
         name: &str,
         json: &SharedJson,
     ) -> EncodedResponse {
-        EncodedResponse::framed(Frame::with(answer, name, json, self.takes_gzip))
+        EncodedResponse::from_frame(Frame::with_json_field(answer, name, json, self.takes_gzip))
     }
 
     /// Stores the user determined by the access check.
@@ -173,7 +180,7 @@ impl Call {
     /// found" may be wrong, and clients delete their local copies when they receive it, so the response must be
     /// [`Failure::starting`] instead. (A node that finds no leader starts serving after a while even though this is
     /// false.)
-    pub fn node_is_current(&self) -> bool {
+    pub fn is_node_caught_up(&self) -> bool {
         self.gateway.readiness.is_current()
     }
 }
@@ -202,7 +209,7 @@ pub enum Failure {
 
 impl Failure {
     /// An invalid parameter.
-    pub fn parameter(message: impl Into<String>) -> Failure {
+    pub fn invalid_parameter(message: impl Into<String>) -> Failure {
         Failure::Answer {
             code: code::BAD_PARAMETER,
             message: message.into(),
@@ -221,7 +228,7 @@ impl Failure {
     pub fn starting() -> Failure {
         Failure::Exception {
             code: code::STARTING,
-            message: STARTING.to_owned(),
+            message: SERVER_STARTING_MESSAGE.to_owned(),
         }
     }
 
@@ -243,7 +250,7 @@ impl Failure {
                 Err(ErrorResponse::with_code(code, message))
             }
             Failure::Answer { code, message } | Failure::Exception { code, message } => {
-                Ok(R::failed(code, message))
+                Ok(R::failure(code, message))
             }
         }
     }
@@ -281,12 +288,14 @@ pub struct EncodedResponse {
 
 impl EncodedResponse {
     /// Encodes a result as a response of type `R`, or as an `ErrorResponse`.
-    pub fn of<'a, R: Response<'a>>(
+    pub fn from_result<'a, R: Response<'a>>(
         result: Result<R, Failure>,
         request_id: Option<Text<'a>>,
     ) -> EncodedResponse {
         match result {
-            Ok(answer) => EncodedResponse::framed(nacos::frame(&answer.with_request_id(request_id)).into()),
+            Ok(answer) => {
+                EncodedResponse::from_frame(nacos::frame(&answer.with_request_id(request_id)).into())
+            }
             Err(failure) => {
                 let is_temporary = failure.is_temporary();
                 EncodedResponse::failed(failure.render::<R>(request_id), is_temporary)
@@ -295,7 +304,7 @@ impl EncodedResponse {
     }
 
     /// A successful response that is already encoded.
-    pub(super) fn framed(frame: Frame) -> EncodedResponse {
+    pub(super) fn from_frame(frame: Frame) -> EncodedResponse {
         EncodedResponse {
             frame,
             succeeded: true,
@@ -305,7 +314,7 @@ impl EncodedResponse {
 
     /// The response of a node that has not loaded its data yet.
     pub(super) fn starting() -> EncodedResponse {
-        EncodedResponse::error(code::STARTING, STARTING)
+        EncodedResponse::error(code::STARTING, SERVER_STARTING_MESSAGE)
     }
 
     /// A failure that is already encoded.
@@ -329,24 +338,24 @@ impl EncodedResponse {
 
 /// All request types that have a handler.
 #[derive(Debug)]
-pub(super) struct Table {
-    rows: Vec<&'static Row>,
+pub(super) struct HandlerTable {
+    rows: Vec<&'static HandlerEntry>,
     by_name: HashMap<&'static str, usize>,
 }
 
-impl Table {
-    pub(super) fn new(rows: impl Iterator<Item = &'static Row>) -> Table {
+impl HandlerTable {
+    pub(super) fn new(rows: impl Iterator<Item = &'static HandlerEntry>) -> HandlerTable {
         let rows: Vec<_> = rows.collect();
         let by_name: HashMap<_, _> = rows.iter().enumerate().map(|(at, row)| (row.name, at)).collect();
         assert!(
             by_name.len() == rows.len(),
             "each request type has exactly one handler"
         );
-        Table { rows, by_name }
+        HandlerTable { rows, by_name }
     }
 
     /// Finds a row by type name and returns it with its position.
-    pub(super) fn find(&self, name: &str) -> Option<(usize, &'static Row)> {
+    pub(super) fn find(&self, name: &str) -> Option<(usize, &'static HandlerEntry)> {
         let at = *self.by_name.get(name)?;
         Some((at, self.rows.get(at)?))
     }
@@ -355,9 +364,9 @@ impl Table {
 /// Counts a request and runs its handler once it is admitted. `is_full` means that the node has no capacity for
 /// additional requests.
 pub(super) async fn run(
-    row: &'static Row,
+    row: &'static HandlerEntry,
     call: Call,
-    seat: &ConnectionSlot,
+    slot: &ConnectionSlot,
     clients: &Clients,
     is_full: bool,
 ) -> EncodedResponse {
@@ -370,21 +379,21 @@ pub(super) async fn run(
     };
     let (tally, client) = (
         clients.busiest.count(&counted, clock::now()),
-        admission::client(&call),
+        admission::admission_client(&call),
     );
-    let answer = match is_full || clients.admission.is_needed() || seat.is_busy() {
+    let answer = match is_full || clients.admission.is_needed() || slot.is_busy() {
         // Boxed, because few requests need it.
-        true => Box::pin(admission::run(row, call, seat, tally, is_full)).await,
+        true => Box::pin(admission::run(row, call, slot, tally, is_full)).await,
         false => handle(row, call).await,
     };
     clients
         .admission
-        .charge(client, tally, answer.frame.len() / COST_BYTES);
+        .charge(client, tally, answer.frame.len() / RESPONSE_BYTES_PER_COST_UNIT);
     answer
 }
 
 /// Runs a handler. If it panics, the client receives an error response.
-pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedResponse {
+pub(super) async fn handle(row: &'static HandlerEntry, call: Call) -> EncodedResponse {
     let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
         Ok(work) => CatchPanic(work).await,
@@ -422,20 +431,20 @@ impl Future for CatchPanic {
 /// failure into a response. The type name of the request is also the label of its metrics.
 macro_rules! rows {
     ($($request:ident => $response:ident: $handler:path;)*) => {
-        &[$($crate::grpc::dispatch::Row {
+        &[$($crate::grpc::dispatch::HandlerEntry {
             name: stringify!($request),
             run: |call| Box::pin(async move {
-                use $crate::grpc::dispatch::{EncodedResponse, bad_body};
+                use $crate::grpc::dispatch::{EncodedResponse, malformed_body_response};
                 let request: $request<'_> = match call.payload.read() {
                     Ok(request) => request,
-                    Err(error) => return bad_body(&call, &error),
+                    Err(error) => return malformed_body_response(&call, &error),
                 };
                 let id = request.request_id.clone();
-                let result: Result<$response<'_>, _> = match $crate::grpc::guard::admit(&call, &request).await {
+                let result: Result<$response<'_>, _> = match $crate::grpc::guard::authorize_request(&call, &request).await {
                     Ok(()) => $handler(&call, request).await,
                     Err(refused) => Err(refused),
                 };
-                EncodedResponse::of(result, id)
+                EncodedResponse::from_result(result, id)
             }),
         },)*]
     };
@@ -444,15 +453,15 @@ macro_rules! rows {
 pub(super) use rows;
 
 /// The response to a body that does not match its type.
-pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedResponse {
+pub(super) fn malformed_body_response(call: &Call, error: &nacos::ReadError) -> EncodedResponse {
     let kind = call.payload.type_name();
     call.gateway
-        .malformed(call.client.remote, &format_args!("{kind}: {error}"));
+        .record_malformed_request(call.client.remote, &format_args!("{kind}: {error}"));
     EncodedResponse::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
 }
 
 /// Error message of a node that has not loaded its data yet.
-pub(super) const STARTING: &str = "Server is starting,please try later.";
+pub(super) const SERVER_STARTING_MESSAGE: &str = "Server is starting,please try later.";
 
 /// Returns whether the request needs data from the Raft log. Such requests are only served after this node has caught
 /// up.
@@ -461,7 +470,7 @@ pub(super) fn is_config_request(name: &str) -> bool {
 }
 
 /// Whether this request type is only sent between nodes of the Java server.
-pub(super) fn is_node_only(name: &str) -> bool {
+pub(super) fn is_inter_node_request(name: &str) -> bool {
     matches!(
         name,
         "DistroDataRequest"

@@ -24,17 +24,17 @@ const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
 /// Remote address, reported address and application name.
-type Application = (IpAddr, Box<str>, Box<str>);
+type ApplicationKey = (IpAddr, Box<str>, Box<str>);
 
 /// Per application, the time of the next request and the current backoff. Bounded by the applications that were
 /// connected within [`BACKOFF_MAX`].
 #[derive(Debug, Default)]
-struct Backoffs(HashMap<Application, (Instant, Duration)>);
+struct Backoffs(HashMap<ApplicationKey, (Instant, Duration)>);
 
 impl Backoffs {
     /// Whether the application gets a reconnect request in the round that started at `now`. The result is the same for
     /// all its connections.
-    fn is_due(&mut self, application: Application, now: Instant) -> bool {
+    fn is_due(&mut self, application: ApplicationKey, now: Instant) -> bool {
         let (next, backoff) = self.0.entry(application).or_insert((now, Duration::ZERO));
         if *next <= now {
             *backoff = (*backoff * 2).clamp(BACKOFF_MIN, BACKOFF_MAX);
@@ -43,7 +43,7 @@ impl Backoffs {
         *next == now + *backoff
     }
 
-    fn forget_departed(&mut self, now: Instant) {
+    fn remove_disconnected(&mut self, now: Instant) {
         self.0.retain(|_, (next, _)| now < *next + BACKOFF_MIN);
     }
 }
@@ -52,13 +52,13 @@ impl Backoffs {
 pub(super) async fn run(gateway: Arc<Gateway>) {
     let is_lagging = || gateway.readiness.is_lagging();
     loop {
-        gateway.readiness.until_lagging().await;
+        gateway.readiness.wait_until_lagging().await;
         let mut backoffs = Backoffs::default();
         while is_lagging() {
             let now = clock::now();
             let mut clients = gateway.connections.clients();
-            clients.retain(|client| backoffs.is_due(application(client), now));
-            backoffs.forget_departed(now);
+            clients.retain(|client| backoffs.is_due(application_key(client), now));
+            backoffs.remove_disconnected(now);
             for client in &clients {
                 client.is_evacuated.store(true, Relaxed);
             }
@@ -68,7 +68,7 @@ pub(super) async fn run(gateway: Arc<Gateway>) {
     }
 }
 
-fn application(client: &Client) -> Application {
+fn application_key(client: &Client) -> ApplicationKey {
     (
         client.remote.ip(),
         client.setup.client_ip.clone(),
@@ -81,19 +81,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn returning_client_is_asked_with_backoff() {
+    fn returning_client_is_redirected_with_backoff() {
         let (mut backoffs, start) = (Backoffs::default(), clock::now());
         let shop = || (IpAddr::from([10, 0, 0, 1]), "10.0.0.1".into(), "shop".into());
         let mut is_due = |second: &u64| {
             let now = start + Duration::from_secs(*second);
             let is_due = backoffs.is_due(shop(), now);
             assert_eq!(backoffs.is_due(shop(), now), is_due, "its second connection");
-            backoffs.forget_departed(now);
+            backoffs.remove_disconnected(now);
             is_due
         };
         let asked: Vec<u64> = (0..1_000).filter(&mut is_due).collect();
         assert_eq!(asked, [0, 5, 15, 35, 75, 155, 315, 615, 915]);
-        backoffs.forget_departed(start + Duration::from_secs(2_000));
+        backoffs.remove_disconnected(start + Duration::from_secs(2_000));
         assert!(backoffs.0.is_empty());
     }
 }

@@ -22,14 +22,23 @@ impl From<Bytes> for Frame {
 impl Frame {
     /// A message with one additional field, whose JSON is already encoded. With `takes_gzip`, the message is compressed
     /// if [`SharedJson::compress`] was called.
-    pub(super) fn with<M: Message>(message: &M, name: &str, json: &SharedJson, takes_gzip: bool) -> Frame {
+    pub(super) fn with_json_field<M: Message>(
+        message: &M,
+        name: &str,
+        json: &SharedJson,
+        takes_gzip: bool,
+    ) -> Frame {
         let Some(large) = json.shared_prefix() else {
             return match json.rest().len() {
-                ..COPY_THRESHOLD_BYTES => nacos::frame_with(message, name, json.rest()).into(),
-                _ => Frame(nacos::frame_around(message, name, json.rest().clone())),
+                ..COPY_THRESHOLD_BYTES => nacos::frame_with_rendered_field(message, name, json.rest()).into(),
+                _ => Frame(nacos::frame_parts_with_shared_json(
+                    message,
+                    name,
+                    json.rest().clone(),
+                )),
             };
         };
-        let (head, brace) = nacos::frame_without(message, name, json.size_bytes());
+        let (head, brace) = nacos::frame_head_and_tail(message, name, json.size_bytes());
         let tail = [&json.rest()[..], &brace].concat();
         let compressed = takes_gzip.then(|| json.gzip_frame(&head, &tail)).flatten();
         Frame(compressed.unwrap_or_else(|| [head, large.clone(), tail.into()]))
@@ -64,7 +73,7 @@ mod tests {
     #[test]
     fn small_message_is_one_chunk() {
         let json = Bytes::from(vec![b'1'; 16_000]).into();
-        let frame = Frame::with(
+        let frame = Frame::with_json_field(
             &nacos::naming::QueryServiceResponse::default(),
             "more",
             &json,

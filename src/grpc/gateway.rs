@@ -10,7 +10,7 @@ use tracing::warn;
 
 use super::body::{BODIES_BYTES_MAX, Budget};
 use super::connection::{Client, Connections};
-use super::dispatch::Table;
+use super::dispatch::HandlerTable;
 use super::handlers;
 use super::session::GrpcSession;
 use crate::service::Services;
@@ -29,7 +29,7 @@ pub struct Gateway {
     /// `None` in tests of the layers below the handlers.
     services: Option<Arc<Services>>,
     pub(super) connections: Arc<Connections>,
-    pub(super) table: Table,
+    pub(super) table: HandlerTable,
     pub(super) readiness: Arc<Readiness>,
     pub(super) metrics: Arc<Grpc>,
     /// Budget for requests that are being read.
@@ -58,15 +58,15 @@ impl Gateway {
     /// for clients that accept compression.
     pub fn new(services: Arc<Services>, compresses: bool, stopping: Shutdown) -> Arc<Gateway> {
         let metrics = services.operation.metrics.grpc.clone();
-        let table = Table::new(handlers::rows());
-        let gateway = Gateway::with(Some(services.clone()), table, metrics, compresses, stopping);
+        let table = HandlerTable::new(handlers::rows());
+        let gateway = Gateway::from_parts(Some(services.clone()), table, metrics, compresses, stopping);
         services.clients.set_adapter(gateway.connections.clone());
         gateway
     }
 
-    pub(super) fn with(
+    pub(super) fn from_parts(
         services: Option<Arc<Services>>,
-        table: Table,
+        table: HandlerTable,
         metrics: Arc<Grpc>,
         compresses: bool,
         stopping: Shutdown,
@@ -133,9 +133,9 @@ impl Gateway {
     }
 
     /// Called after a client has registered and received its response.
-    pub(super) fn registered(&self, client: &Arc<Client>) {
+    pub(super) fn on_client_registered(&self, client: &Arc<Client>) {
         if self.services.is_some() {
-            handlers::registered(client, self);
+            handlers::on_client_registered(client, self);
         }
     }
 
@@ -152,7 +152,7 @@ impl Gateway {
     }
 
     /// Counts a malformed request, and logs it once a minute for each address.
-    pub(super) fn malformed(&self, remote: SocketAddr, why: &dyn fmt::Display) {
+    pub(super) fn record_malformed_request(&self, remote: SocketAddr, why: &dyn fmt::Display) {
         self.metrics.malformed.fetch_add(1, Relaxed);
         self.log_client_error(remote, "sent a malformed message", why);
     }

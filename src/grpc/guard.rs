@@ -21,9 +21,9 @@ use proto::nacos::{Json, Payload};
 
 use super::dispatch::{Call, Failure};
 use crate::service::access::bugs;
-use crate::service::access::observed::UnauthorizedRequest;
-use crate::service::access::{Access, AccessRequirement, Area, Credentials, Denied, Identity};
-use crate::service::config::Name;
+use crate::service::access::unauthorized_requests::UnauthorizedRequest;
+use crate::service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity};
+use crate::service::config::RawConfigName;
 use crate::service::naming::ServiceName;
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
@@ -32,34 +32,37 @@ use domain::model::NamespaceId;
 const FORBIDDEN: i32 = 403;
 
 /// Defines the permissions that a type of request needs.
-pub(super) trait Guarded {
+pub(super) trait RequiresPermissions {
     /// True if the request needs no authentication. SDKs send no credentials with it, so it does not identify the
     /// client.
-    const IS_OPEN: bool = false;
+    const IS_AUTH_EXEMPT: bool = false;
 
     /// Calls `check` for each resource that the request uses, and stops at the first denial.
-    fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied>;
+    fn check_permissions(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied>;
 
-    /// Like [`Guarded::needs`], for a multi-resource request whose handler omits the resources that the client may not
+    /// Like [`RequiresPermissions::check_permissions`], for a multi-resource request whose handler omits the resources that the client may not
     /// use. The request is denied only if none remain.
-    fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
-        self.needs(check)
+    fn check_any_permission(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied> {
+        self.check_permissions(check)
     }
 }
 
 /// Checks a single permission.
-pub(super) type Check<'c> = dyn FnMut(AccessRequirement<'_>) -> Result<(), Denied> + 'c;
+pub(super) type PermissionCheck<'c> = dyn FnMut(AccessRequirement<'_>) -> Result<(), AccessDenied> + 'c;
 
 /// Identifies the user and checks the permissions for the request. While authentication is not required, the request is
 /// always allowed, and is recorded if it would be denied.
-pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Failure> {
+pub(super) async fn authorize_request<R: RequiresPermissions>(
+    call: &Call,
+    request: &R,
+) -> Result<(), Failure> {
     call.check_admitted()?;
     let Some(access) = call.gateway.access() else {
         return Ok(());
     };
     let check = || identify_and_check(call, access, request);
     let (who, authorization) = match super::admission::is_write(call.payload.type_name()) {
-        true => access.authorize(Area::Applications, check).await?,
+        true => access.authorize(ApiArea::Applications, check).await?,
         false => (check().await?.0, None),
     };
     call.set_identity(who, authorization);
@@ -67,35 +70,35 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
 }
 
 /// Returns the client's identity, and whether it sent a password instead of a token.
-async fn identify_and_check<R: Guarded>(
+async fn identify_and_check<R: RequiresPermissions>(
     call: &Call,
     access: &Access,
     request: &R,
 ) -> Result<(Identity, bool), Failure> {
-    let is_observed = access.is_observing();
-    if !is_observed && !access.requires_auth(Area::Applications) {
+    let is_observed = access.is_recording_unauthorized_requests();
+    if !is_observed && !access.requires_auth(ApiArea::Applications) {
         return Ok((Identity::Nobody, false));
     }
     let credentials = credentials(&call.payload);
-    if R::IS_OPEN {
+    if R::IS_AUTH_EXEMPT {
         if credentials.token.is_some() {
             // The request is served even if authentication fails. Valid credentials apply to the client's
             // subscriptions.
             let _ = identify(call, access, &credentials).await;
         } else {
-            bugs::request_without_login(&call.client.logins);
+            bugs::inject_credential_loss(&call.client.logins);
         }
         return Ok((Identity::Nobody, false));
     }
-    let check = async || -> (Identity, Result<(), Denied>) {
+    let check = async || -> (Identity, Result<(), AccessDenied>) {
         match identify(call, access, &credentials).await {
             Ok(who) => {
-                let mut permits = |needs: AccessRequirement<'_>| access.permit(&who, &needs);
+                let mut permits = |needs: AccessRequirement<'_>| access.check_permission(&who, &needs);
                 let permitted = match is_observed {
                     // Operators must be informed of every resource that will be omitted from the response, so all
                     // resources are checked.
-                    true => request.needs(&mut permits),
-                    false => request.needs_some(&mut permits),
+                    true => request.check_permissions(&mut permits),
+                    false => request.check_any_permission(&mut permits),
                 };
                 (who, permitted)
             }
@@ -110,7 +113,7 @@ async fn identify_and_check<R: Guarded>(
     }
     if let Err(denied) = permitted {
         let (user, reason) = access.explain_rejection(&who, &credentials, denied);
-        let refusable = refusable(call, &user);
+        let refusable = unauthorized_request(call, &user);
         if !is_observed {
             access.observed.record_rejected(&refusable, reason);
             return Err(denied_failure(denied));
@@ -121,7 +124,11 @@ async fn identify_and_check<R: Guarded>(
 }
 
 /// Identifies the user and stores the credentials for the connection.
-async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -> Result<Identity, Denied> {
+async fn identify(
+    call: &Call,
+    access: &Access,
+    credentials: &Credentials<'_>,
+) -> Result<Identity, AccessDenied> {
     let shown = &call.client.logins;
     let (who, is_new) = access
         .identify_on_connection(shown, credentials, address(call))
@@ -133,16 +140,16 @@ async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -
 }
 
 /// Records that a part of the request was omitted because the client lacks permission for it.
-pub(super) fn record_omitted(call: &Call) {
+pub(super) fn record_omitted_resource(call: &Call) {
     let who = call.who.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access() {
         access
             .observed
-            .record_rejected(&refusable(call, who), Denied::NotAllowed);
+            .record_rejected(&unauthorized_request(call, who), AccessDenied::NotAllowed);
     }
 }
 
-fn refusable<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
+fn unauthorized_request<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
     UnauthorizedRequest {
         from: address(call),
         client: &call.client.setup.version,
@@ -164,7 +171,7 @@ pub(super) fn address(call: &Call) -> IpAddr {
 
 /// The response to a client without the required permission. While the node has no user data, the response makes the
 /// client try another node.
-pub(super) fn denied_failure(denied: Denied) -> Failure {
+pub(super) fn denied_failure(denied: AccessDenied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();
     }
@@ -186,15 +193,15 @@ pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
 
 /// Checks access to a config, parsing its name as the handler does. An invalid name requires permission for all
 /// configs; the handler rejects it afterwards.
-fn config(
+fn check_config_access(
     tenant: &str,
     group: &str,
     data_id: &str,
     action: Action,
-    check: &mut Check<'_>,
-) -> Result<(), Denied> {
+    check: &mut PermissionCheck<'_>,
+) -> Result<(), AccessDenied> {
     let part = |text| Some(text).filter(|text: &&str| !text.is_empty());
-    let asked = Name {
+    let asked = RawConfigName {
         namespace: part(tenant),
         group: part(group),
         data_id: part(data_id),
@@ -209,13 +216,13 @@ fn config(
 }
 
 /// Like [`config`], for a service.
-fn service(
+fn check_service_access(
     namespace: &str,
     group: &str,
     name: &str,
     action: Action,
-    check: &mut Check<'_>,
-) -> Result<(), Denied> {
+    check: &mut PermissionCheck<'_>,
+) -> Result<(), AccessDenied> {
     let asked = ServiceName {
         namespace: Some(namespace),
         group: Some(group),
@@ -231,19 +238,24 @@ fn service(
 }
 
 /// The name in a specification or card, which determines the resource that is written. Empty if there is none.
-fn name_in(json: &Json<'_>) -> String {
+fn resource_name_from_spec(json: &Json<'_>) -> String {
     let fields = json
         .0
         .as_ref()
         .and_then(|value| serde_json::from_str::<domain::ai::Object>(value.get()).ok());
     let name = fields
         .as_ref()
-        .and_then(|fields| domain::ai::text(fields, "name"));
+        .and_then(|fields| domain::ai::string_field(fields, "name"));
     name.unwrap_or_default().to_owned()
 }
 
 /// Checks access to an AI registry resource.
-fn ai_resource(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
+fn check_ai_resource_access(
+    namespace: &str,
+    name: &str,
+    action: Action,
+    check: &mut PermissionCheck<'_>,
+) -> Result<(), AccessDenied> {
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
     check(AccessRequirement::Resource(
@@ -254,7 +266,11 @@ fn ai_resource(namespace: &str, name: &str, action: Action, check: &mut Check<'_
 
 /// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it may read,
 /// so it is denied only if there can be none.
-pub(super) fn pattern(text: &str, kind: Kind, check: &mut Check<'_>) -> Result<(), Denied> {
+pub(super) fn check_pattern_access(
+    text: &str,
+    kind: Kind,
+    check: &mut PermissionCheck<'_>,
+) -> Result<(), AccessDenied> {
     let mut parts = text.split(">>");
     let (namespace, group) = (parts.next().unwrap_or_default(), parts.next());
     if namespace.contains('*') {
@@ -270,8 +286,8 @@ pub(super) fn pattern(text: &str, kind: Kind, check: &mut Check<'_>) -> Result<(
 
 macro_rules! guarded {
     ($($request:ident($this:ident, $check:ident) $needs:expr;)*) => {
-        $(impl Guarded for $request<'_> {
-            fn needs(&self, $check: &mut Check<'_>) -> Result<(), Denied> {
+        $(impl RequiresPermissions for $request<'_> {
+            fn check_permissions(&self, $check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied> {
                 let $this = self;
                 $needs
             }
@@ -280,53 +296,55 @@ macro_rules! guarded {
 }
 
 guarded! {
-    ConfigQueryRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Read, check);
-    ConfigPublishRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
-    ConfigRemoveRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
+    ConfigQueryRequest(this, check) check_config_access(&this.tenant, &this.group, &this.data_id, Action::Read, check);
+    ConfigPublishRequest(this, check) check_config_access(&this.tenant, &this.group, &this.data_id, Action::Write, check);
+    ConfigRemoveRequest(this, check) check_config_access(&this.tenant, &this.group, &this.data_id, Action::Write, check);
     ConfigFuzzyWatchRequest(this, check) match &*this.watch_type {
         "CANCEL_WATCH" => check(AccessRequirement::Login),
-        _ => pattern(&this.group_key_pattern, Kind::Config, check),
+        _ => check_pattern_access(&this.group_key_pattern, Kind::Config, check),
     };
-    InstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
-    PersistentInstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
-    BatchInstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
-    ServiceQueryRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
-    SubscribeServiceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
+    InstanceRequest(this, check) check_service_access(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
+    PersistentInstanceRequest(this, check) check_service_access(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
+    BatchInstanceRequest(this, check) check_service_access(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
+    ServiceQueryRequest(this, check) check_service_access(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
+    SubscribeServiceRequest(this, check) check_service_access(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
     // The handler filters the list by the caller's permissions.
     ServiceListRequest(_this, check) check(AccessRequirement::Login);
     NamingFuzzyWatchRequest(this, check) match &*this.watch_type {
         "CANCEL_WATCH" => check(AccessRequirement::Login),
-        _ => pattern(&this.group_key_pattern, Kind::Naming, check),
+        _ => check_pattern_access(&this.group_key_pattern, Kind::Naming, check),
     };
-    QueryMcpServerRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
-    ReleaseMcpServerRequest(this, check) ai_resource(&this.namespace, &name_in(&this.server), Action::Write, check);
-    McpServerEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
-    QueryAgentCardRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
-    ReleaseAgentCardRequest(this, check) ai_resource(&this.namespace, &name_in(&this.card), Action::Write, check);
-    AgentEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
-    BatchAgentEndpointRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Write, check);
-    QueryPromptRequest(this, check) ai_resource(&this.namespace, &this.name, Action::Read, check);
+    QueryMcpServerRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Read, check);
+    ReleaseMcpServerRequest(this, check) check_ai_resource_access(&this.namespace, &resource_name_from_spec(&this.server), Action::Write, check);
+    McpServerEndpointRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Write, check);
+    QueryAgentCardRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Read, check);
+    ReleaseAgentCardRequest(this, check) check_ai_resource_access(&this.namespace, &resource_name_from_spec(&this.card), Action::Write, check);
+    AgentEndpointRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Write, check);
+    BatchAgentEndpointRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Write, check);
+    QueryPromptRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Read, check);
     LockOperationRequest(this, check) {
         let name = Some(&*this.instance.key).filter(|name| !name.is_empty());
         check(AccessRequirement::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
     };
 }
 
-impl Guarded for HealthCheckRequest<'_> {
-    const IS_OPEN: bool = true;
+impl RequiresPermissions for HealthCheckRequest<'_> {
+    const IS_AUTH_EXEMPT: bool = true;
 
-    fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied> {
+    fn check_permissions(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied> {
         check(AccessRequirement::Nothing)
     }
 }
 
-impl Guarded for ConfigBatchListenRequest<'_> {
-    fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied> {
+impl RequiresPermissions for ConfigBatchListenRequest<'_> {
+    fn check_permissions(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied> {
         let mut keys = self.config_listen_contexts.iter();
-        keys.try_for_each(|key| config(&key.tenant, &key.group, &key.data_id, Action::Read, check))
+        keys.try_for_each(|key| {
+            check_config_access(&key.tenant, &key.group, &key.data_id, Action::Read, check)
+        })
     }
 
-    fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
+    fn check_any_permission(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied> {
         check(AccessRequirement::Login)?;
         // Removing a listener needs no permission.
         if !self.listen {
@@ -334,7 +352,7 @@ impl Guarded for ConfigBatchListenRequest<'_> {
         }
         let mut permitted = Ok(());
         for key in &self.config_listen_contexts {
-            permitted = config(&key.tenant, &key.group, &key.data_id, Action::Read, check);
+            permitted = check_config_access(&key.tenant, &key.group, &key.data_id, Action::Read, check);
             if permitted.is_ok() {
                 break;
             }

@@ -13,29 +13,29 @@ use proto::nacos::Message as _;
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigFuzzyWatchRequest};
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, SubscribeServiceRequest};
 
-pub(super) use naming::service as service_key;
+pub(super) use naming::parse_service_key as service_key;
 
 use super::connection::Client;
-use super::dispatch::Row;
+use super::dispatch::HandlerEntry;
 use super::gateway::Gateway;
-use super::guard::Check;
+use super::guard::PermissionCheck;
 use super::permissions::ClientPermissions;
 use crate::service::access::review::PermissionReview;
 use domain::model::ServiceKey;
 
 /// All entries of the handler table.
-pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
+pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
     let named = internal::ROWS.iter().chain(fuzzy::ROWS);
     let named = named.chain(lock::ROWS).chain(ai::ROWS);
     named.chain(config::rows()).chain(naming::rows())
 }
 
-pub(super) use lock::notify as notify_locks;
+pub(super) use lock::notify_lock_waiters as notify_locks;
 
 /// Called when a client has registered.
-pub(super) fn registered(client: &Arc<Client>, gateway: &Gateway) {
+pub(super) fn on_client_registered(client: &Arc<Client>, gateway: &Gateway) {
     config::expect_listeners(client, gateway);
-    naming::connected(client, gateway);
+    naming::on_client_connected(client, gateway);
 }
 
 /// Called when a client was asked to move to another node.
@@ -54,31 +54,35 @@ pub(super) fn push_service(client: &Client, service: &ServiceKey) {
 
 /// Called before the stream of a client ends.
 pub(super) fn on_stream_ending(client: &Client) {
-    config::prompt_reconnect(client);
+    config::trigger_reconnect(client);
 }
 
 /// Withholds configs, services and names that the client may not read, and resumes pushes for those that it may.
-pub(super) fn review(client: &Client, gateway: &Gateway, rights: &ClientPermissions<'_>) -> PermissionReview {
-    config::review_listeners(client, gateway, rights)
-        + naming::review(client, rights)
-        + fuzzy::review(client, rights)
+pub(super) fn recheck_permissions(
+    client: &Client,
+    gateway: &Gateway,
+    rights: &ClientPermissions<'_>,
+) -> PermissionReview {
+    config::recheck_listener_permissions(client, gateway, rights)
+        + naming::recheck_subscription_permissions(client, rights)
+        + fuzzy::recheck_watch_permissions(client, rights)
 }
 
 /// Returns the types of the requests that created the client's current listeners, subscriptions, watches and instances,
 /// and that would be denied under its current permissions. Cancels nothing.
-pub(super) fn forbidden(client: &Client, check: &mut Check<'_>) -> Vec<&'static str> {
-    let (watches_configs, watches_services) = fuzzy::has_forbidden(client, check);
+pub(super) fn forbidden_request_types(client: &Client, check: &mut PermissionCheck<'_>) -> Vec<&'static str> {
+    let (watches_configs, watches_services) = fuzzy::has_forbidden_patterns(client, check);
     let found = [
         (
-            config::has_forbidden(client, check),
+            config::listens_to_forbidden_config(client, check),
             ConfigBatchListenRequest::TYPE,
         ),
         (
-            naming::subscribes_to_forbidden(client, check),
+            naming::has_forbidden_subscription(client, check),
             SubscribeServiceRequest::TYPE,
         ),
         (
-            naming::has_registered_forbidden(client, check),
+            naming::has_forbidden_registration(client, check),
             InstanceRequest::TYPE,
         ),
         (watches_configs, ConfigFuzzyWatchRequest::TYPE),
@@ -94,7 +98,7 @@ mod tests {
 
     /// Every new request type must be added here, so that its author decides whether it needs data from the Raft log.
     #[test]
-    fn every_request_type_declares_whether_it_needs_the_log() {
+    fn every_request_type_declares_raft_log_dependency() {
         let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::rows()
             .map(|row| row.name)
             .partition(|name| is_config_request(name));

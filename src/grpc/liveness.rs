@@ -17,7 +17,7 @@ pub(super) const IDLE_BEFORE_PROBE: Duration = Duration::from_secs(20);
 /// Timeout for the client's response to a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client is disconnected if it has read nothing for this long while data is pending for it.
-const STUCK_MAX: Duration = Duration::from_secs(300);
+const READ_STALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// Interval between liveness checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -32,9 +32,9 @@ enum LivenessAction {
 }
 
 /// Decides what to do with a client. `asked` is the time since the client was probed, if it has sent nothing since.
-fn verdict(silent: Duration, stuck: Duration, asked: Option<Duration>) -> LivenessAction {
+fn liveness_action(silent: Duration, stuck: Duration, asked: Option<Duration>) -> LivenessAction {
     match asked {
-        _ if stuck >= STUCK_MAX => LivenessAction::Close,
+        _ if stuck >= READ_STALL_TIMEOUT => LivenessAction::Close,
         Some(ago) if ago >= PROBE_TIMEOUT => LivenessAction::Close,
         Some(_) => LivenessAction::Wait,
         None if silent >= IDLE_BEFORE_PROBE => LivenessAction::Ask,
@@ -69,7 +69,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
             }
         }
         asked = still_asked;
-        if let Some(who) = gone.line() {
+        if let Some(who) = gone.log_message() {
             tracing::info!(
                 clients = gone.count,
                 "closed the connections of unresponsive clients: {who}"
@@ -90,8 +90,11 @@ fn check_client(
     let ms = Duration::from_millis;
     let asked = asked.filter(|asked| asked.heard_ms == heard_ms);
     let ago = asked.map(|asked| ms(now.saturating_sub(asked.at_ms)));
-    let (silent, stuck) = (ms(client.idle_ms()), ms(client.pushes.queue().stuck_for_ms()));
-    match verdict(silent, stuck, ago) {
+    let (silent, stuck) = (
+        ms(client.idle_ms()),
+        ms(client.pushes.queue().stall_duration_ms()),
+    );
+    match liveness_action(silent, stuck, ago) {
         LivenessAction::Fine => None,
         LivenessAction::Wait => asked,
         LivenessAction::Ask => {
@@ -136,7 +139,7 @@ impl DisconnectSummary {
     }
 
     /// The log message; `None` if no client was disconnected.
-    fn line(&self) -> Option<String> {
+    fn log_message(&self) -> Option<String> {
         let others = match self.count.saturating_sub(EXAMPLES_MAX) {
             0 => String::new(),
             others => format!(", and {others} more"),
@@ -156,12 +159,12 @@ mod tests {
     fn idle_client_is_probed_once_and_disconnected_unless_it_responds() {
         let s = Duration::from_secs;
         let none = Duration::ZERO;
-        assert_eq!(verdict(s(19), none, None), LivenessAction::Fine);
-        assert_eq!(verdict(s(20), none, None), LivenessAction::Ask);
-        assert_eq!(verdict(s(23), none, Some(s(3))), LivenessAction::Wait);
-        assert_eq!(verdict(s(25), none, Some(s(5))), LivenessAction::Close);
+        assert_eq!(liveness_action(s(19), none, None), LivenessAction::Fine);
+        assert_eq!(liveness_action(s(20), none, None), LivenessAction::Ask);
+        assert_eq!(liveness_action(s(23), none, Some(s(3))), LivenessAction::Wait);
+        assert_eq!(liveness_action(s(25), none, Some(s(5))), LivenessAction::Close);
         assert_eq!(
-            verdict(s(1), STUCK_MAX, None),
+            liveness_action(s(1), READ_STALL_TIMEOUT, None),
             LivenessAction::Close,
             "it talks and takes nothing"
         );
@@ -171,16 +174,16 @@ mod tests {
     fn disconnects_are_logged_in_one_line_with_examples() {
         let s = Duration::from_secs;
         let mut gone = DisconnectSummary::default();
-        assert_eq!(gone.line(), None);
+        assert_eq!(gone.log_message(), None);
         gone.add("1_10.0.0.1_7", "10.0.0.1", s(26), s(0));
         assert_eq!(
-            gone.line().as_deref(),
+            gone.log_message().as_deref(),
             Some(r#"1_10.0.0.1_7 from "10.0.0.1" (no message for 26 s, send queue blocked for 0 s)"#)
         );
         for number in 0..9_999 {
             gone.add(&number.to_string(), "forged\nline", s(1), s(300));
         }
-        let line = gone.line().expect("somebody is gone");
+        let line = gone.log_message().expect("somebody is gone");
         assert!(
             line.ends_with(
                 r#"1 from "forged\nline" (no message for 1 s, send queue blocked for 300 s), and 9997 more"#

@@ -19,7 +19,7 @@ use engine::listener::ConnectionHandle;
 
 /// Maximum size of the queue. A single message may be larger (up to 10 MiB) if the queue is empty. Beyond the limit,
 /// sending fails as busy.
-const WAITING_BYTES_MAX: usize = 64 << 10;
+const QUEUED_BYTES_MAX: usize = 64 << 10;
 
 /// The messages for one client. Dropping it resets the stream, unless the stream was ended before.
 #[derive(Debug)]
@@ -106,7 +106,7 @@ impl MessageQueue {
                 return Ok(Position(state.sent_bytes));
             }
             state.waiting_since_ms = self.line.age_ms();
-        } else if state.waiting_bytes + frame.len() > WAITING_BYTES_MAX {
+        } else if state.waiting_bytes + frame.len() > QUEUED_BYTES_MAX {
             return Err(EnqueueError::Busy);
         }
         state.waiting_bytes += frame.len();
@@ -121,7 +121,7 @@ impl MessageQueue {
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub(super) async fn sent(&self, up_to: Position) {
+    pub(super) async fn wait_until_sent(&self, up_to: Position) {
         loop {
             let sent = self.sent.notified();
             {
@@ -183,7 +183,7 @@ impl MessageQueue {
     }
 
     /// Milliseconds for which the oldest message has been queued, or for which the socket buffer has been full.
-    pub(super) fn stuck_for_ms(&self) -> u64 {
+    pub(super) fn stall_duration_ms(&self) -> u64 {
         let state = self.state();
         let waiting = match state.waiting.is_empty() {
             true => 0,

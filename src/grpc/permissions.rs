@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use super::connection::Client;
 use super::gateway::Gateway;
 use super::handlers;
-use crate::service::access::observed::UnauthorizedRequest;
 use crate::service::access::review::PermissionReview;
-use crate::service::access::{Access, AccessRequirement, Area, Denied, Identity};
+use crate::service::access::unauthorized_requests::UnauthorizedRequest;
+use crate::service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use domain::access::{Directory, Kind, VisibilityFilter};
 use engine::clock;
 
@@ -37,8 +37,8 @@ pub(super) struct ClientPermissions<'a> {
 
 impl<'a> ClientPermissions<'a> {
     /// `access` is `None` in tests of the layers below the handlers.
-    pub(super) fn of(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
-        let access = access.filter(|access| access.requires_auth(Area::Applications));
+    pub(super) fn for_client(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
+        let access = access.filter(|access| access.requires_auth(ApiArea::Applications));
         let identities = access.map(|access| access.identities(&client.logins));
         ClientPermissions {
             access,
@@ -46,15 +46,15 @@ impl<'a> ClientPermissions<'a> {
         }
     }
 
-    pub(super) fn permit(&self, needs: &AccessRequirement<'_>) -> bool {
+    pub(super) fn satisfies_requirement(&self, needs: &AccessRequirement<'_>) -> bool {
         let access = self.access;
-        access.is_none_or(|access| access.permit_any(&self.identities, needs).is_ok())
+        access.is_none_or(|access| access.check_permission_for_any(&self.identities, needs).is_ok())
     }
 
     /// The resources of a kind that the client may read in a namespace.
-    pub(super) fn visible(&self, kind: Kind, namespace: &str) -> VisibilityFilter {
+    pub(super) fn visibility_filter(&self, kind: Kind, namespace: &str) -> VisibilityFilter {
         match self.access {
-            Some(access) => access.visible_to_any(&self.identities, kind, namespace),
+            Some(access) => access.combined_visibility_filter(&self.identities, kind, namespace),
             None => VisibilityFilter::everything(),
         }
     }
@@ -79,14 +79,14 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
     let mut noted: Option<Instant> = None;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        if !access.is_observing() {
+        if !access.is_recording_unauthorized_requests() {
             noted = None;
         } else if noted.is_none_or(|noted| clock::now().saturating_duration_since(noted) >= RECORD_INTERVAL) {
             noted = Some(clock::now());
             record_unauthenticated_clients(&gateway, access).await;
         }
         // Authentication can also be disabled while the node runs. Nothing is withheld after that.
-        let now = (access.directory(), access.requires_auth(Area::Applications));
+        let now = (access.directory(), access.requires_auth(ApiArea::Applications));
         let is_known = known
             .as_ref()
             .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);
@@ -97,19 +97,19 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
             looks = 2;
         }
         let clients = match looks {
-            0 => gateway.connections.take_reviews(),
+            0 => gateway.connections.take_pending_permission_checks(),
             _ => gateway.connections.clients(),
         };
         looks = usize::saturating_sub(looks, 1);
         for client in clients {
-            review(&gateway, &client);
+            recheck_client_permissions(&gateway, &client);
             tokio::task::consume_budget().await;
         }
     }
 }
 
-fn review(gateway: &Gateway, client: &Arc<Client>) {
-    let rights = ClientPermissions::of(gateway.access(), client);
+fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
+    let rights = ClientPermissions::for_client(gateway.access(), client);
     // IMPORTANT: the flag is cleared before the permission check, not after it. A concurrent request that withholds a
     // push sets it again.
     let lacked = client.lacks_rights.swap(false, Ordering::AcqRel);
@@ -120,7 +120,7 @@ fn review(gateway: &Gateway, client: &Arc<Client>) {
         ended,
         revived,
         withheld,
-    } = handlers::review(client, gateway, &rights);
+    } = handlers::recheck_permissions(client, gateway, &rights);
     if withheld > 0 {
         client.lacks_rights.store(true, Ordering::Release);
     }
@@ -137,12 +137,12 @@ fn review(gateway: &Gateway, client: &Arc<Client>) {
 async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
     for client in gateway.connections.clients() {
         let identities = access.identities(&client.logins);
-        let mut last = Denied::NoUser;
+        let mut last = AccessDenied::NoUser;
         let mut permits = |needs: AccessRequirement<'_>| {
-            let permitted = access.permit_any(&identities, &needs);
+            let permitted = access.check_permission_for_any(&identities, &needs);
             permitted.inspect_err(|denied| last = *denied)
         };
-        for request in handlers::forbidden(&client, &mut permits) {
+        for request in handlers::forbidden_request_types(&client, &mut permits) {
             let held = UnauthorizedRequest {
                 from: client.remote.ip().to_canonical(),
                 client: &client.setup.version,
@@ -150,7 +150,7 @@ async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
                 user: identities.first().map(Identity::name).unwrap_or_default(),
                 asked: ("gRPC", request),
             };
-            access.observed.record_held(&held, last);
+            access.observed.record_existing_subscription(&held, last);
         }
         tokio::task::consume_budget().await;
     }

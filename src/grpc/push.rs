@@ -18,7 +18,7 @@ use engine::metrics::Grpc;
 use engine::shared_json::SharedJson;
 
 /// Maximum number of pushes to one client without an acknowledgement. Beyond it, pushing fails as busy.
-const WAITING_ACKS_MAX: usize = 1_024;
+const PENDING_ACKS_MAX: usize = 1_024;
 
 /// Minimum speed at which a client is expected to read, in bytes per second. Sent data may still be in the buffers of
 /// both machines.
@@ -101,9 +101,9 @@ impl Client {
         ack_within: Duration,
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<(), PushError> {
-        let begun = self.pushes.begin(|id| nacos::frame(&message(id)).into())?;
-        let late = self.pushes.ack_deadline(begun.sent, ack_within);
-        self.await_response(late, begun).await
+        let started = self.pushes.enqueue_push(|id| nacos::frame(&message(id)).into())?;
+        let late = self.pushes.ack_deadline(started.sent, ack_within);
+        self.await_response(late, started).await
     }
 
     /// Like [`Client::push`], with an additional field given by its name and its encoded JSON. Large JSON is shared
@@ -114,7 +114,7 @@ impl Client {
     ///
     /// # Cancel safety
     /// If the future is dropped, the push may have been sent.
-    pub async fn push_with<M: Message>(
+    pub async fn push_with_json_field<M: Message>(
         &self,
         ack_within: Duration,
         message: impl FnOnce(Text<'static>) -> M,
@@ -126,14 +126,20 @@ impl Client {
             // Boxed, because few pushes need it.
             Box::pin(json.compress()).await;
         }
-        let begun = self
+        let started = self
             .pushes
-            .begin(|id| Frame::with(&message(id), name, &json, takes_gzip))?;
+            .enqueue_push(|id| Frame::with_json_field(&message(id), name, &json, takes_gzip))?;
         // Compression does not reduce the time that the client needs to parse the list.
-        let bytes = begun.sent.bytes.max(json.size_bytes() as u64);
+        let bytes = started.sent.bytes.max(json.size_bytes() as u64);
         drop(json);
-        let late = self.pushes.ack_deadline(Sent { bytes, ..begun.sent }, ack_within);
-        self.await_response(late, begun).await
+        let late = self.pushes.ack_deadline(
+            SentMessage {
+                bytes,
+                ..started.sent
+            },
+            ack_within,
+        );
+        self.await_response(late, started).await
     }
 
     /// Sends a request to the client and returns the JSON of its response. The timeout `within` starts with this call,
@@ -144,28 +150,28 @@ impl Client {
     ///
     /// # Cancel safety
     /// As [`Client::push`].
-    pub async fn ask<M: Message>(
+    pub async fn send_request<M: Message>(
         &self,
         within: Duration,
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<Bytes, PushError> {
         let frame = |id| nacos::frame(&message(id)).into();
-        let begun = self.pushes.begin_for(PendingPush::Body, frame)?;
-        self.await_response(sleep(within), begun).await
+        let started = self.pushes.enqueue_with_waiter(PendingPush::Body, frame)?;
+        self.await_response(sleep(within), started).await
     }
 
     async fn await_response<T>(
         &self,
         late: impl Future<Output = ()>,
-        begun: EnqueuedPush<'_, T>,
+        started: EnqueuedPush<'_, T>,
     ) -> Result<T, PushError> {
         let outcome = tokio::select! {
             biased;
-            answer = begun.answer => answer.unwrap_or(Err(PushError::Gone)),
+            answer = started.answer => answer.unwrap_or(Err(PushError::Gone)),
             () = late => Err(PushError::Late),
         };
-        drop(begun.waiter);
-        self.pushes.count(&outcome);
+        drop(started.waiter);
+        self.pushes.count_outcome(&outcome);
         outcome
     }
 
@@ -203,12 +209,12 @@ impl Drop for Waiter<'_> {
 struct EnqueuedPush<'a, T> {
     waiter: Waiter<'a>,
     answer: oneshot::Receiver<Result<T, PushError>>,
-    sent: Sent,
+    sent: SentMessage,
 }
 
 /// Size of a push and its end position in the stream.
 #[derive(Clone, Copy)]
-struct Sent {
+struct SentMessage {
     end: Position,
     bytes: u64,
 }
@@ -229,11 +235,14 @@ impl Pushes {
         &self.queue
     }
 
-    fn begin(&self, frame: impl FnOnce(Text<'static>) -> Frame) -> Result<EnqueuedPush<'_, ()>, PushError> {
-        self.begin_for(PendingPush::Ack, frame)
+    fn enqueue_push(
+        &self,
+        frame: impl FnOnce(Text<'static>) -> Frame,
+    ) -> Result<EnqueuedPush<'_, ()>, PushError> {
+        self.enqueue_with_waiter(PendingPush::Ack, frame)
     }
 
-    fn begin_for<T>(
+    fn enqueue_with_waiter<T>(
         &self,
         waits: PendingPushConstructor<T>,
         frame: impl FnOnce(Text<'static>) -> Frame,
@@ -244,7 +253,7 @@ impl Pushes {
             if acks.ended {
                 return Err(PushError::Gone);
             }
-            if acks.waiting.len() >= WAITING_ACKS_MAX {
+            if acks.waiting.len() >= PENDING_ACKS_MAX {
                 self.metrics.pushes.busy.fetch_add(1, Relaxed);
                 return Err(PushError::Busy);
             }
@@ -265,18 +274,18 @@ impl Pushes {
     }
 
     /// Completes when a push without an acknowledgement counts as lost.
-    async fn ack_deadline(&self, sent: Sent, ack_within: Duration) {
-        self.queue.sent(sent.end).await;
+    async fn ack_deadline(&self, sent: SentMessage, ack_within: Duration) {
+        self.queue.wait_until_sent(sent.end).await;
         let reads = Duration::from_secs(sent.bytes / MIN_READ_BYTES_PER_SECOND);
         sleep(ack_within + reads).await;
     }
 
-    fn send(&self, frame: Frame) -> Result<Sent, PushError> {
+    fn send(&self, frame: Frame) -> Result<SentMessage, PushError> {
         let bytes = frame.len() as u64;
         match self.queue.send(frame) {
             Ok(end) => {
                 self.metrics.pushes.sent.fetch_add(1, Relaxed);
-                Ok(Sent { end, bytes })
+                Ok(SentMessage { end, bytes })
             }
             Err(EnqueueError::Busy) => {
                 self.metrics.pushes.busy.fetch_add(1, Relaxed);
@@ -304,7 +313,7 @@ impl Pushes {
     }
 
     /// Fails all pending pushes, because the client has disconnected.
-    pub(super) fn end(&self) {
+    pub(super) fn fail_all_pending(&self) {
         let waiting = {
             let mut acks = self.acks();
             acks.ended = true;
@@ -316,7 +325,7 @@ impl Pushes {
         self.queue.end();
     }
 
-    fn count<T>(&self, outcome: &Result<T, PushError>) {
+    fn count_outcome<T>(&self, outcome: &Result<T, PushError>) {
         let counts = &self.metrics.pushes;
         match outcome {
             Ok(_) => &counts.acked,

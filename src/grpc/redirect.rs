@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::config_metrics;
 use super::connection::{Client, Connections};
-use crate::service::clients::{ClientConnections, ClientMetricsRequest, ConnectedClient, Destination};
+use crate::service::clients::{ClientConnections, ClientMetricsRequest, ConnectedClient, RedirectTarget};
 use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::metrics::Grpc;
@@ -26,7 +26,7 @@ const MOVE_BATCH_DELAY: Duration = Duration::from_millis(200);
 
 impl Client {
     /// Asks the client to connect to another node. Returns false if the request could not be sent.
-    pub fn ask_to_move(&self, to: Option<&Destination>) -> bool {
+    pub fn request_reconnect(&self, to: Option<&RedirectTarget>) -> bool {
         let sent = self.push_unacknowledged(|id| ConnectResetRequest {
             request_id: Some(id),
             server_ip: to.map(|to| to.ip.as_str().into()),
@@ -40,7 +40,7 @@ impl Client {
         sent.is_ok()
     }
 
-    fn as_connected(&self) -> ConnectedClient {
+    fn to_connected_client(&self) -> ConnectedClient {
         let labels = self.setup.labels.iter();
         ConnectedClient {
             id: self.id.to_string(),
@@ -62,7 +62,7 @@ impl ClientConnections for Connections {
     fn list(&self) -> Vec<ConnectedClient> {
         self.clients()
             .iter()
-            .map(|client| client.as_connected())
+            .map(|client| client.to_connected_client())
             .collect()
     }
 
@@ -70,7 +70,7 @@ impl ClientConnections for Connections {
         self.clients()
             .iter()
             .filter(|client| is_wanted(&client.id, &client.setup.client_ip))
-            .map(|client| client.as_connected())
+            .map(|client| client.to_connected_client())
             .collect()
     }
 
@@ -82,20 +82,20 @@ impl ClientConnections for Connections {
         Box::pin(config_metrics::config_metrics(self, asked))
     }
 
-    fn move_one(&self, id: &str, to: Option<&Destination>) -> bool {
+    fn move_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool {
         let Some(client) = self.find(id) else { return false };
         self.metrics().resets.fetch_add(1, Relaxed);
-        client.ask_to_move(to)
+        client.request_reconnect(to)
     }
 
-    fn move_all_but(&self, keep: usize, to: Option<&Destination>) -> usize {
+    fn move_all_but(&self, keep: usize, to: Option<&RedirectTarget>) -> usize {
         let mut clients = self.clients();
         // The newest clients are moved first, because they have the fewest subscriptions and instances.
         clients.sort_by_key(|client| client.registered_ms);
         let leaving = clients.split_off(keep.min(clients.len()));
         let count = leaving.len();
         let (metrics, to) = (Arc::clone(self.metrics()), to.cloned());
-        self.stopping().spawn_while_running(async move {
+        self.shutdown_signal().spawn_while_running(async move {
             move_in_batches(&leaving, to.as_ref(), &metrics, || true).await
         });
         count
@@ -105,14 +105,14 @@ impl ClientConnections for Connections {
 /// Asks these clients to move, as long as `is_wanted` returns true.
 pub(super) async fn move_in_batches(
     clients: &[Arc<Client>],
-    to: Option<&Destination>,
+    to: Option<&RedirectTarget>,
     metrics: &Grpc,
     is_wanted: impl Fn() -> bool,
 ) {
     for batch in clients.chunks(MOVE_BATCH_SIZE).take_while(|_| is_wanted()) {
         for client in batch {
             metrics.resets.fetch_add(1, Relaxed);
-            client.ask_to_move(to);
+            client.request_reconnect(to);
         }
         sleep(MOVE_BATCH_DELAY).await;
     }

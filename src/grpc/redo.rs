@@ -19,7 +19,7 @@ use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::connection::Client;
-use super::dispatch::{EncodedResponse, Row};
+use super::dispatch::{EncodedResponse, HandlerEntry};
 use super::handlers;
 use domain::model::ServiceKey;
 
@@ -32,18 +32,18 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(8);
 
 /// Maximum size of the stored requests, per connection and per process.
 const CONNECTION_BYTES_MAX: usize = 8 << 20;
-static PROCESS_BYTES: Semaphore = Semaphore::const_new(64 << 20);
+static PROCESS_MEMORY_BUDGET: Semaphore = Semaphore::const_new(64 << 20);
 /// Memory overhead of a stored request, in addition to its message.
 const OVERHEAD_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Kind {
+enum RedoRequestKind {
     Registration,
     Subscription,
 }
 
 /// Requests with the same key replace each other.
-type Key = (Kind, ServiceKey);
+type Key = (RedoRequestKind, ServiceKey);
 
 /// The requests of one connection that are in progress or were rejected.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ struct State {
 
 #[derive(Debug)]
 struct RejectedRequest {
-    row: &'static Row,
+    row: &'static HandlerEntry,
     payload: Payload,
     _charges: (OwnedSemaphorePermit, SemaphorePermit<'static>),
 }
@@ -75,22 +75,26 @@ pub(super) struct TrackedRequest {
     redo: Arc<Redo>,
     key: Key,
     id: u64,
-    row: &'static Row,
+    row: &'static HandlerEntry,
     payload: Payload,
 }
 
 /// Cancels earlier requests for the same service. `None` for a request that is never retried.
-pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<TrackedRequest> {
+pub(super) fn track(
+    client: &Client,
+    row: &'static HandlerEntry,
+    payload: &Payload,
+) -> Option<TrackedRequest> {
     #[derive(Default, Deserialize)]
     #[serde(rename_all = "camelCase", default)]
-    struct Named<'a> {
+    struct ServiceNameFields<'a> {
         namespace: Option<Text<'a>>,
         group_name: Option<Text<'a>>,
         service_name: Text<'a>,
     }
     let kind = match row.name {
-        InstanceRequest::TYPE | BatchInstanceRequest::TYPE => Kind::Registration,
-        SubscribeServiceRequest::TYPE => Kind::Subscription,
+        InstanceRequest::TYPE | BatchInstanceRequest::TYPE => RedoRequestKind::Registration,
+        SubscribeServiceRequest::TYPE => RedoRequestKind::Subscription,
         _ => return None,
     };
     if RETRYING_SDKS
@@ -99,7 +103,7 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
     {
         return None;
     }
-    let named: Named<'_> = payload.read().ok()?;
+    let named: ServiceNameFields<'_> = payload.read().ok()?;
     let (namespace, group) = (
         named.namespace.unwrap_or_default(),
         named.group_name.unwrap_or_default(),
@@ -130,7 +134,7 @@ pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Op
 
 impl TrackedRequest {
     /// Stores the rejected request. Returns the retry task, unless one is already running.
-    pub(super) fn keep(self) -> Option<Retries> {
+    pub(super) fn store_for_retry(self) -> Option<RetryTask> {
         let mut state = self.redo.state();
         let (_, slot) = state
             .requests
@@ -139,15 +143,15 @@ impl TrackedRequest {
         let bytes = u32::try_from(self.payload.size_bytes() + OVERHEAD_BYTES).unwrap_or(u32::MAX);
         let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(bytes).ok();
         *slot = own
-            .zip(PROCESS_BYTES.try_acquire_many(bytes).ok())
+            .zip(PROCESS_MEMORY_BUDGET.try_acquire_many(bytes).ok())
             .map(|charges| RejectedRequest {
                 row: self.row,
-                payload: self.payload.detached(),
+                payload: self.payload.clone_without_buffer(),
                 _charges: charges,
             });
         state.has_overflowed |= slot.is_none();
         let is_running = std::mem::replace(&mut state.is_retrying, true);
-        (!is_running).then(|| Retries(Arc::clone(&self.redo)))
+        (!is_running).then(|| RetryTask(Arc::clone(&self.redo)))
     }
 }
 
@@ -162,15 +166,15 @@ impl Drop for TrackedRequest {
 
 /// The task that retries the rejected requests of a connection.
 #[derive(Debug)]
-pub(super) struct Retries(Arc<Redo>);
+pub(super) struct RetryTask(Arc<Redo>);
 
-impl Retries {
+impl RetryTask {
     /// Returns when no rejected request is left or the client has disconnected. `handle` handles a request of the
     /// client.
     pub(super) async fn run<F: Future<Output = EncodedResponse>>(
         self,
         client: &Client,
-        handle: impl Fn(&'static Row, Payload) -> F,
+        handle: impl Fn(&'static HandlerEntry, Payload) -> F,
     ) {
         let mut pause = RETRY_DELAY_MIN;
         loop {
@@ -185,7 +189,7 @@ impl Retries {
             for (key, id) in self.0.rejected_in_random_order() {
                 if !blocked.contains(&key.0)
                     && self
-                        .repeat(client, &key, id, &handle)
+                        .retry_request(client, &key, id, &handle)
                         .await
                         .is_some_and(|answer| answer.is_temporary)
                 {
@@ -207,12 +211,12 @@ impl Retries {
     }
 
     /// Retries a request. `None` if it was cancelled.
-    async fn repeat<F: Future<Output = EncodedResponse>>(
+    async fn retry_request<F: Future<Output = EncodedResponse>>(
         &self,
         client: &Client,
         key: &Key,
         id: u64,
-        handle: &impl Fn(&'static Row, Payload) -> F,
+        handle: &impl Fn(&'static HandlerEntry, Payload) -> F,
     ) -> Option<EncodedResponse> {
         let (row, payload) = self
             .0
@@ -231,7 +235,7 @@ impl Retries {
             if !answer.is_temporary {
                 state.requests.remove(key);
             }
-            if answer.succeeded && key.0 == Kind::Subscription {
+            if answer.succeeded && key.0 == RedoRequestKind::Subscription {
                 // The client does not receive the response to a retry, so the service is pushed instead.
                 handlers::push_service(client, &key.1);
             }

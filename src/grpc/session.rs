@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use super::body::{self, BodyReservation, Budget, CONNECTION_BODIES_BYTES_MAX, Encoding};
 use super::connection::Client;
-use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_node_only};
+use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_node_request};
 use super::frame::Frame;
 use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
@@ -26,7 +26,7 @@ use crate::service::clients::admission::ConnectionSlot;
 use crate::service::clients::busiest::CountedRequest;
 use crate::service::clients::pressure::REQUESTS_MAX;
 use engine::clock;
-use engine::cluster::{BoxFuture, Exchange};
+use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
 use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED, reject};
 
@@ -97,20 +97,20 @@ impl GrpcSession {
     }
 
     pub(super) fn client(&self) -> Option<Arc<Client>> {
-        self.slot().clone()
+        self.client_slot().clone()
     }
 
     /// Assigns the connection to `client`.
     pub(super) fn register(&self, client: Arc<Client>) {
         self.gateway.connections.add(client.clone());
-        *self.slot() = Some(client);
+        *self.client_slot() = Some(client);
         self.was_registered.store(true, Ordering::Release);
         self.settled.notify_waiters();
     }
 
     /// Called when the stream has ended, which also ends the registration.
     pub(super) fn unregister(&self) {
-        let client = self.slot().take();
+        let client = self.client_slot().take();
         if let Some(client) = client {
             self.gateway.connections.remove(&client);
         }
@@ -123,7 +123,7 @@ impl GrpcSession {
     }
 
     /// Claims the bidirectional stream of the connection. Returns false if another stream is still open.
-    pub(super) fn take_stream(&self) -> bool {
+    pub(super) fn try_claim_stream(&self) -> bool {
         !self.has_stream.swap(true, Ordering::AcqRel)
     }
 
@@ -133,7 +133,7 @@ impl GrpcSession {
     }
 
     /// Returns the registered client. Waits for a registration that may still arrive.
-    async fn registered(&self) -> Option<Arc<Client>> {
+    async fn wait_for_registration(&self) -> Option<Arc<Client>> {
         if let Some(client) = self.client() {
             return Some(client);
         }
@@ -152,19 +152,19 @@ impl GrpcSession {
     }
 
     async fn handle_unary(self: Arc<Self>, request: Request<RecvStream>, respond: SendResponse<Bytes>) {
-        let encoding = Encoding::of(request.headers());
+        let encoding = Encoding::from_headers(request.headers());
         let sender = ClientHeaderInfo {
             is_python: is_python(request.headers()),
             takes_gzip: self.gateway.may_compress(request.headers()),
         };
         let mut body = request.into_body();
         let room = BodyReservation::new(&self.bodies, &self.gateway.bodies);
-        let read = body::read_one(&mut body, encoding, room).await;
+        let read = body::read_unary_message(&mut body, encoding, room).await;
         let message = match read {
             Ok(message) => message,
             Err(error) => {
                 if !matches!(error, body::BodyError::Gone) {
-                    self.gateway.malformed(self.line.remote, &error);
+                    self.gateway.record_malformed_request(self.line.remote, &error);
                 }
                 return reject(respond, error.status());
             }
@@ -172,19 +172,19 @@ impl GrpcSession {
         let payload = match Payload::decode(message.bytes.clone()) {
             Ok(payload) => payload,
             Err(error) => {
-                self.gateway.malformed(self.line.remote, &error);
-                return reject(respond, NOT_A_PAYLOAD);
+                self.gateway.record_malformed_request(self.line.remote, &error);
+                return reject(respond, INVALID_PAYLOAD_STATUS);
             }
         };
-        let frame = self.answer(payload, sender).await;
+        let frame = self.handle_request(payload, sender).await;
         // NOTE: `body` must live until here. If it is dropped before its end was received, HTTP/2 resets the stream.
         self.send(respond, frame).await;
         drop((body, message));
     }
 
     /// Handles a request and counts its result.
-    async fn answer(self: &Arc<Self>, payload: Payload, sender: ClientHeaderInfo) -> Frame {
-        let begun = clock::now();
+    async fn handle_request(self: &Arc<Self>, payload: Payload, sender: ClientHeaderInfo) -> Frame {
+        let started = clock::now();
         let metrics = &self.gateway.metrics;
         let row = self.gateway.table.find(payload.type_name());
         let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
@@ -199,7 +199,7 @@ impl GrpcSession {
         metrics.record_request(
             row.map(|(at, _)| at),
             answer.succeeded,
-            clock::now().saturating_duration_since(begun),
+            clock::now().saturating_duration_since(started),
         );
         answer.frame
     }
@@ -207,13 +207,13 @@ impl GrpcSession {
     /// Clients rely on the order of these checks: whether the client is registered must be checked first.
     async fn route(
         self: &Arc<Self>,
-        row: Option<&'static dispatch::Row>,
+        row: Option<&'static dispatch::HandlerEntry>,
         payload: Payload,
         sender: ClientHeaderInfo,
         is_full: bool,
     ) -> EncodedResponse {
         let name = payload.type_name();
-        if is_node_only(name) {
+        if is_inter_node_request(name) {
             let refusal = format!("{name} is only accepted from cluster nodes, not from clients.");
             self.gateway.log_client_error(
                 self.line.remote,
@@ -226,7 +226,7 @@ impl GrpcSession {
             return EncodedResponse::starting();
         }
         if name == ServerCheckRequest::TYPE {
-            return self.check_server(&payload);
+            return self.handle_server_check(&payload);
         }
         let Some(row) = row else {
             if let Some(refusal) = unsupported::reject_unsupported(&payload) {
@@ -234,10 +234,10 @@ impl GrpcSession {
             }
             return EncodedResponse::error(
                 code::NO_HANDLER,
-                &format!("RequestHandler Not Found, type: {}", printable(name)),
+                &format!("RequestHandler Not Found, type: {}", truncate_type_name(name)),
             );
         };
-        let Some(client) = self.registered().await else {
+        let Some(client) = self.wait_for_registration().await else {
             // The Python SDK treats codes 300 to 399 as a healthy connection. After a quick restart of its node, an
             // application without other requests would never register again.
             let code = match sender.is_python && name == HealthCheckRequest::TYPE {
@@ -249,7 +249,7 @@ impl GrpcSession {
         client.record_message();
         if !is_full
             && is_config_request(name)
-            && let Some(refusal) = self.wait_for_log(name, sender).await
+            && let Some(refusal) = self.wait_for_log_catch_up(name, sender).await
         {
             return refusal;
         }
@@ -259,11 +259,11 @@ impl GrpcSession {
             .await;
         if let Some(retries) = tracked
             .filter(|_| answer.is_temporary)
-            .and_then(redo::TrackedRequest::keep)
+            .and_then(redo::TrackedRequest::store_for_retry)
         {
             let conversation = Arc::clone(self);
             self.gateway.stopping.spawn_while_running(async move {
-                let handle = |row, payload| conversation.repeat(row, Arc::clone(&client), payload);
+                let handle = |row, payload| conversation.retry_request(row, Arc::clone(&client), payload);
                 retries.run(&client, handle).await;
             });
         }
@@ -271,7 +271,7 @@ impl GrpcSession {
     }
 
     /// Waits briefly until a starting node can serve configs. Returns the error response if it still cannot.
-    async fn wait_for_log(&self, name: &str, sender: ClientHeaderInfo) -> Option<EncodedResponse> {
+    async fn wait_for_log_catch_up(&self, name: &str, sender: ClientHeaderInfo) -> Option<EncodedResponse> {
         let readable = self.gateway.readiness.wait_until_log_readable();
         if !(sender.is_python && name == ConfigBatchListenRequest::TYPE) {
             return readable.await.err().map(|_| EncodedResponse::starting());
@@ -280,14 +280,15 @@ impl GrpcSession {
             return None;
         }
         // After an `ErrorResponse`, the SDK would send the next request immediately.
-        let refusal = ConfigChangeBatchListenResponse::failed(code::STARTING, dispatch::STARTING);
+        let refusal =
+            ConfigChangeBatchListenResponse::failure(code::STARTING, dispatch::SERVER_STARTING_MESSAGE);
         Some(EncodedResponse::failed(nacos::frame(&refusal), true))
     }
 
     /// Retries a rejected request. It counts as in flight, as admission control expects of every request.
-    fn repeat(
+    fn retry_request(
         &self,
-        row: &'static dispatch::Row,
+        row: &'static dispatch::HandlerEntry,
         client: Arc<Client>,
         payload: Payload,
     ) -> BoxFuture<'_, EncodedResponse> {
@@ -300,7 +301,7 @@ impl GrpcSession {
     /// Admits a request of a registered client, and runs its handler.
     async fn dispatch(
         &self,
-        row: &'static dispatch::Row,
+        row: &'static dispatch::HandlerEntry,
         client: Arc<Client>,
         payload: Payload,
         takes_gzip: bool,
@@ -316,28 +317,28 @@ impl GrpcSession {
             admitted: Ok(Duration::ZERO),
         };
         match self.seat.as_ref().zip(self.gateway.clients()) {
-            Some((seat, clients)) => dispatch::run(row, call, seat, clients, is_full).await,
+            Some((slot, clients)) => dispatch::run(row, call, slot, clients, is_full).await,
             None => dispatch::handle(row, call).await,
         }
     }
 
     /// Checks this connection against the limits that operators have set.
     pub(super) fn check_limits(&self) -> engine::error::Result<()> {
-        let Some((seat, clients)) = self.seat.as_ref().zip(self.gateway.clients()) else {
+        let Some((slot, clients)) = self.seat.as_ref().zip(self.gateway.clients()) else {
             return Ok(());
         };
         let counted = CountedRequest {
-            from: seat.held.address(),
+            from: slot.held.address(),
             client: "",
             application: "",
             asked: ("gRPC", ServerCheckRequest::TYPE),
             is_write: false,
         };
         let tally = || clients.busiest.count(&counted, clock::now());
-        clients.admission.check_connection(seat, tally)
+        clients.admission.check_connection(slot, tally)
     }
 
-    fn check_server(&self, payload: &Payload) -> EncodedResponse {
+    fn handle_server_check(&self, payload: &Payload) -> EncodedResponse {
         // SDKs pause after a failed check, and then try another node.
         if !self.is_registered()
             && let Err(error) = self.check_limits()
@@ -352,7 +353,7 @@ impl GrpcSession {
             support_ability_negotiation: true,
             ..ServerCheckResponse::ok()
         };
-        EncodedResponse::framed(nacos::frame(&answer.with_request_id(request.request_id)).into())
+        EncodedResponse::from_frame(nacos::frame(&answer.with_request_id(request.request_id)).into())
     }
 
     /// Sends a response and ends the stream.
@@ -385,7 +386,7 @@ impl GrpcSession {
             stream.send_reset(Reason::ENHANCE_YOUR_CALM);
             return;
         };
-        if timeout(RESPONSE_TIMEOUT, self.send_slowly(&mut stream, frame))
+        if timeout(RESPONSE_TIMEOUT, self.send_with_flow_control(&mut stream, frame))
             .await
             .is_err()
         {
@@ -398,9 +399,9 @@ impl GrpcSession {
         }
     }
 
-    async fn send_slowly(&self, stream: &mut SendStream<Bytes>, mut frame: Frame) {
+    async fn send_with_flow_control(&self, stream: &mut SendStream<Bytes>, mut frame: Frame) {
         while frame.len() > 0 {
-            self.line.unblocked().await;
+            self.line.wait_until_unblocked().await;
             stream.reserve_capacity(frame.len().min(CHUNK_BYTES));
             let mut room = stream.capacity();
             if room == 0 {
@@ -423,13 +424,13 @@ impl GrpcSession {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn slot(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
+    fn client_slot(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
         self.client.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl ConnectionHandler for GrpcSession {
-    fn handle(self: Arc<Self>, (request, respond): Exchange) -> BoxFuture<'static, ()> {
+    fn handle(self: Arc<Self>, (request, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
         match request.uri().path() {
             UNARY_PATH => Box::pin(self.handle_unary(request, respond)),
             STREAM_PATH => stream::begin(self, request, respond),
@@ -443,7 +444,7 @@ impl ConnectionHandler for GrpcSession {
     fn on_closing(&self) {
         if let Some(client) = self.client() {
             self.gateway.on_stream_ending(&client);
-            client.pushes.end();
+            client.pushes.fail_all_pending();
         }
         // This includes a client that is registering at this moment and one that never will.
         let queue = self.queue_slot().clone();
@@ -456,7 +457,7 @@ impl ConnectionHandler for GrpcSession {
         self.client().is_some()
     }
 
-    fn closed(&self) {
+    fn on_closed(&self) {
         self.unregister();
     }
 }
@@ -491,7 +492,7 @@ impl Drop for RequestGuard<'_> {
     }
 }
 
-const NOT_A_PAYLOAD: GrpcStatus = GrpcStatus {
+const INVALID_PAYLOAD_STATUS: GrpcStatus = GrpcStatus {
     code: "3",
     message: "the message is not a Nacos payload",
 };
@@ -515,6 +516,6 @@ fn ok_trailers() -> HeaderMap {
 }
 
 /// Truncates a type name sent by a client for use in a response.
-fn printable(name: &str) -> String {
+fn truncate_type_name(name: &str) -> String {
     name.chars().take(128).collect()
 }

@@ -19,8 +19,8 @@ use proto::nacos::{Message as _, Payload, TextMap};
 use tokio::time::{Sleep, sleep};
 use tracing::debug;
 
-use super::body::{BODY_TIMEOUT, BodyError, BodyReservation, Encoding, STEP_BYTES, inflate};
-use super::connection::{Client, Setup};
+use super::body::{BODY_TIMEOUT, BodyError, BodyReservation, Encoding, RESERVATION_STEP_BYTES, inflate};
+use super::connection::{Client, ClientSetup};
 use super::message_queue::MessageQueue;
 use super::session::{GrpcSession, response_headers};
 use domain::config::ClientLabels;
@@ -30,13 +30,13 @@ use engine::listener::{GrpcStatus, reject};
 /// Incomplete messages count against the budget as for unary requests, but only beyond this size. Regular messages on
 /// this stream are smaller. If one arrives in two chunks, it must not be rejected because other clients have exhausted
 /// the budget.
-const UNCOUNTED_BYTES: usize = STEP_BYTES;
+const UNCOUNTED_BYTES: usize = RESERVATION_STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_POLL: usize = 32;
 /// Maximum number of labels and abilities in a `ConnectionSetupRequest`. Additional ones are ignored.
 const LABELS_MAX: usize = 64;
 /// Maximum length in bytes of a string in a `ConnectionSetupRequest`. Longer ones are truncated.
-const TEXT_BYTES_MAX: usize = 512;
+const SETUP_VALUE_BYTES_MAX: usize = 512;
 
 /// Prefix of client versions that send a request in two segments, the second only after the first was acknowledged: the
 /// Rust SDK (0.8.3), which writes headers and body separately without TCP_NODELAY.
@@ -59,11 +59,11 @@ pub(super) fn begin(
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
 ) -> BoxFuture<'static, ()> {
-    if !conversation.take_stream() {
-        reject(respond, SECOND_STREAM);
+    if !conversation.try_claim_stream() {
+        reject(respond, DUPLICATE_STREAM_STATUS);
         return Box::pin(ready(()));
     }
-    let encoding = Encoding::of(request.headers());
+    let encoding = Encoding::from_headers(request.headers());
     let takes_gzip = conversation.gateway.may_compress(request.headers());
     // The client treats the stream as open only after it has received the headers.
     let Ok(stream) = respond.send_response(response_headers(takes_gzip), false) else {
@@ -153,7 +153,10 @@ impl Stream {
                         return Poll::Ready(StreamEndReason::Over);
                     }
                     self.decoder.push(chunk);
-                    if let Err(end) = self.take_messages().and_then(|()| self.track_partial_message()) {
+                    if let Err(end) = self
+                        .process_messages()
+                        .and_then(|()| self.track_partial_message())
+                    {
                         return Poll::Ready(end);
                     }
                 }
@@ -164,7 +167,7 @@ impl Stream {
         Poll::Pending
     }
 
-    fn take_messages(&mut self) -> Result<(), StreamEndReason> {
+    fn process_messages(&mut self) -> Result<(), StreamEndReason> {
         loop {
             let frame = self.decoder.next_frame();
             let Some(frame) = frame.map_err(|error| StreamEndReason::Malformed(error.into()))? else {
@@ -177,7 +180,7 @@ impl Stream {
                 client.record_message();
             }
             match Payload::decode(message) {
-                Ok(payload) => self.take(&payload)?,
+                Ok(payload) => self.handle_message(&payload)?,
                 // The gRPC frame was valid, so the next message can be read.
                 Err(error) => self.log_client_error(&error),
             }
@@ -202,10 +205,10 @@ impl Stream {
         }
     }
 
-    fn take(&mut self, payload: &Payload) -> Result<(), StreamEndReason> {
+    fn handle_message(&mut self, payload: &Payload) -> Result<(), StreamEndReason> {
         if payload.type_name() == ConnectionSetupRequest::TYPE {
             return match payload.read() {
-                Ok(setup) => self.set_up(payload, &setup),
+                Ok(setup) => self.handle_connection_setup(payload, &setup),
                 Err(error) => {
                     self.log_client_error(&error);
                     Err(StreamEndReason::Refused("malformed connection setup request"))
@@ -221,7 +224,7 @@ impl Stream {
         Ok(())
     }
 
-    fn set_up(
+    fn handle_connection_setup(
         &mut self,
         payload: &Payload,
         setup: &ConnectionSetupRequest<'_>,
@@ -271,13 +274,15 @@ impl Stream {
             // The client waits for this message and would give up without it, so force it to reconnect.
             sent.map_err(|_| StreamEndReason::Refused("failed to send the setup acknowledgement"))?;
         }
-        self.conversation.gateway.registered(&client);
+        self.conversation.gateway.on_client_registered(&client);
         Ok(())
     }
 
     fn log_client_error(&self, why: &dyn std::fmt::Display) {
         let conversation = &self.conversation;
-        conversation.gateway.malformed(conversation.line.remote, why);
+        conversation
+            .gateway
+            .record_malformed_request(conversation.line.remote, why);
     }
 
     fn end(&mut self, end: StreamEndReason) {
@@ -310,7 +315,7 @@ impl Drop for Stream {
     }
 }
 
-fn read_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::net::IpAddr) -> Setup {
+fn read_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::net::IpAddr) -> ClientSetup {
     let labels = read_labels(&setup.labels);
     let app_name = ["AppName", "app"]
         .iter()
@@ -327,7 +332,7 @@ fn read_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::ne
             .map(|(ability, can)| (truncate_setup_value(ability).into(), *can))
             .collect()
     });
-    Setup {
+    ClientSetup {
         client_ip: client_ip.into(),
         version: truncate_setup_value(&setup.client_version).into(),
         app_name,
@@ -350,11 +355,11 @@ fn read_labels(labels: &TextMap<'_>) -> ClientLabels {
 
 /// Truncates a string to the maximum length.
 fn truncate_setup_value(text: &str) -> &str {
-    let end = text.floor_char_boundary(TEXT_BYTES_MAX);
+    let end = text.floor_char_boundary(SETUP_VALUE_BYTES_MAX);
     text.get(..end).unwrap_or_default()
 }
 
-const SECOND_STREAM: GrpcStatus = GrpcStatus {
+const DUPLICATE_STREAM_STATUS: GrpcStatus = GrpcStatus {
     code: "8",
     message: "only one stream is allowed per connection",
 };

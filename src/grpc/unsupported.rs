@@ -54,9 +54,9 @@ pub(super) fn reject_unsupported(payload: &Payload) -> Option<EncodedResponse> {
         .ok()
         .and_then(|request| request.request_id);
     let message = "this AI registry API is not supported by this server";
-    let answer = ErrorResponse::failed(NOT_IMPLEMENTED_CODE, message).with_request_id(id);
+    let answer = ErrorResponse::failure(NOT_IMPLEMENTED_CODE, message).with_request_id(id);
     Some(EncodedResponse::failed(
-        nacos::frame_as(&answer_type, &answer),
+        nacos::frame_with_type_name(&answer_type, &answer),
         false,
     ))
 }

@@ -23,7 +23,7 @@ use super::{cookie, guard};
 use crate::service::access::accounts::AccessFilter;
 use crate::service::access::accounts::RolePermission;
 use crate::service::access::users::LoginGrant;
-use crate::service::access::{Access, AccessRequirement, Area, Denied, Identity};
+use crate::service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use crate::service::{Caller, Services};
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
@@ -47,12 +47,12 @@ static AUTH_ROWS: &[Route] = rows! {
     Delete "/v1/auth/users"                     Users       Leader  V1 delete_user;
     Get    "/v1/auth/users"                     Users       Nothing V1 users;
     Get    "/v1/auth/users/search"              Users       Nothing V1 user_names;
-    Post   "/v1/auth/roles"                     Users       Leader  V1 bind;
-    Delete "/v1/auth/roles"                     Users       Leader  V1 unbind;
+    Post   "/v1/auth/roles"                     Users       Leader  V1 assign_role;
+    Delete "/v1/auth/roles"                     Users       Leader  V1 remove_role;
     Get    "/v1/auth/roles"                     Users       Nothing V1 roles;
     Get    "/v1/auth/roles/search"              Users       Nothing V1 role_names;
-    Post   "/v1/auth/permissions"               Users       Leader  V1 grant;
-    Delete "/v1/auth/permissions"               Users       Leader  V1 revoke;
+    Post   "/v1/auth/permissions"               Users       Leader  V1 grant_permission;
+    Delete "/v1/auth/permissions"               Users       Leader  V1 revoke_permission;
     Get    "/v1/auth/permissions"               Users       Nothing V1 permissions;
     Post   "/v3/auth/user/login"                Open        Nothing V3 login;
     Post   "/v3/auth/user/admin"                Open        Nothing V3 create_first_admin;
@@ -61,12 +61,12 @@ static AUTH_ROWS: &[Route] = rows! {
     Delete "/v3/auth/user"                      Users       Leader  V3 delete_user;
     Get    "/v3/auth/user/list"                 Users       Nothing V3 users;
     Get    "/v3/auth/user/search"               Users       Nothing V3 user_names;
-    Post   "/v3/auth/role"                      Users       Leader  V3 bind;
-    Delete "/v3/auth/role"                      Users       Leader  V3 unbind;
+    Post   "/v3/auth/role"                      Users       Leader  V3 assign_role;
+    Delete "/v3/auth/role"                      Users       Leader  V3 remove_role;
     Get    "/v3/auth/role/list"                 Users       Nothing V3 roles;
     Get    "/v3/auth/role/search"               Users       Nothing V3 role_names;
-    Post   "/v3/auth/permission"                Users       Leader  V3 grant;
-    Delete "/v3/auth/permission"                Users       Leader  V3 revoke;
+    Post   "/v3/auth/permission"                Users       Leader  V3 grant_permission;
+    Delete "/v3/auth/permission"                Users       Leader  V3 revoke_permission;
     Get    "/v3/auth/permission/list"           Users       Nothing V3 permissions;
     Get    "/v3/auth/permission"                Users       Nothing V3 has_permission;
 };
@@ -83,7 +83,7 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
     );
     let services = Arc::clone(services);
     let is_blank = user.trim().is_empty() || password.trim().is_empty();
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         Ok(
             match services.access.login(&user, &password, from, strict).await {
                 Ok(welcome) if strict => {
@@ -94,9 +94,11 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
                 }
                 Ok(welcome) => login_success_reply(&welcome),
                 // Nacos 2 has a different message for a blank name or password.
-                Err(Denied::NoUser) if is_blank => {
-                    reply::reply(StatusCode::FORBIDDEN, Some(TEXT), Denied::NoUser.to_string())
-                }
+                Err(AccessDenied::NoUser) if is_blank => reply::reply(
+                    StatusCode::FORBIDDEN,
+                    Some(TEXT),
+                    AccessDenied::NoUser.to_string(),
+                ),
                 Err(denied) => login_denied_reply(denied),
             },
         )
@@ -132,15 +134,15 @@ fn login_success_reply(welcome: &LoginGrant) -> Reply {
     reply
 }
 
-fn login_denied_reply(denied: Denied) -> Reply {
+fn login_denied_reply(denied: AccessDenied) -> Reply {
     let status = match denied {
-        Denied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+        AccessDenied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
         denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::FORBIDDEN,
     };
     let text = match denied {
         // As in Nacos 3. The message does not reveal whether the user exists.
-        Denied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
+        AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
         denied => denied.to_string(),
     };
     reply::reply(status, Some(TEXT), text)
@@ -152,7 +154,7 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let password = call.params.get("password").map(str::to_owned);
     let code = call.params.get("setupCode").unwrap_or_default().to_owned();
     let (services, from) = (Arc::clone(call.services), guard::address(call.request));
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         if services.access.is_initialized() {
             return Ok(admin_exists_reply(dialect));
         }
@@ -186,7 +188,7 @@ fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
         call.params.required("username")?.to_owned(),
         call.params.required("password")?.to_owned(),
     );
-    changed(call, "create user ok!", move |services, caller| async move {
+    run_access_change(call, "create user ok!", move |services, caller| async move {
         services
             .access
             .accounts
@@ -205,19 +207,19 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
     );
     let is_own = matches!(&call.who, Identity::User(name) if **name == *user);
     let access = &call.services.access;
-    if access.requires_auth(Area::Access)
+    if access.requires_auth(ApiArea::Access)
         && !is_own
-        && let Err(denied) = access.permit(&call.who, &AccessRequirement::Administrator)
+        && let Err(denied) = access.check_permission(&call.who, &AccessRequirement::Administrator)
     {
         return Err(denied.into());
     }
     let keep_tokens = call.params.flag("keepTokens")?.unwrap_or(false);
     let old = call.params.get("oldPassword").map(str::to_owned);
     if old.is_none() && is_own && cookie::token(call.services, call.request).is_some() {
-        return Err(Error::missing("oldPassword"));
+        return Err(Error::missing_parameter("oldPassword"));
     }
     let from = guard::address(call.request);
-    changed(call, "update user ok!", move |services, caller| async move {
+    run_access_change(call, "update user ok!", move |services, caller| async move {
         let access = &services.access;
         if let Some(old) = old {
             access.confirm_password(&user, &old, from).await?;
@@ -232,49 +234,53 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
 /// DELETE `/users`.
 fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
-    changed(call, "delete user ok!", move |services, caller| async move {
+    run_access_change(call, "delete user ok!", move |services, caller| async move {
         services.access.accounts.delete_user(&user, &caller).await
     })
 }
 
 /// POST `/roles`.
-fn bind(call: Call<'_>) -> Result<HandlerOutput> {
+fn assign_role(call: Call<'_>) -> Result<HandlerOutput> {
     let (role, user) = (
         call.params.required("role")?.to_owned(),
         call.params.required("username")?.to_owned(),
     );
-    changed(call, "add role ok!", move |services, caller| async move {
-        services.access.accounts.bind(&role, &user, &caller).await
+    run_access_change(call, "add role ok!", move |services, caller| async move {
+        services.access.accounts.bind_role(&role, &user, &caller).await
     })
 }
 
 /// DELETE `/roles`: removes a role from a user, or deletes the role.
-fn unbind(call: Call<'_>) -> Result<HandlerOutput> {
+fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
     let role = call.params.required("role")?.to_owned();
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let done = format!("delete role of user {user} ok!");
-    changed(call, done, move |services, caller| async move {
-        services.access.accounts.unbind(&role, Some(&user), &caller).await
+    run_access_change(call, done, move |services, caller| async move {
+        services
+            .access
+            .accounts
+            .unbind_role(&role, Some(&user), &caller)
+            .await
     })
 }
 
 /// POST `/permissions`.
-fn grant(call: Call<'_>) -> Result<HandlerOutput> {
-    permission(call, "add permission ok!", true)
+fn grant_permission(call: Call<'_>) -> Result<HandlerOutput> {
+    set_permission(call, "add permission ok!", true)
 }
 
 /// DELETE `/permissions`.
-fn revoke(call: Call<'_>) -> Result<HandlerOutput> {
-    permission(call, "delete permission ok!", false)
+fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
+    set_permission(call, "delete permission ok!", false)
 }
 
-fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<HandlerOutput> {
+fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<HandlerOutput> {
     let (role, resource) = (
         call.params.required("role")?.to_owned(),
         call.params.required("resource")?.to_owned(),
     );
     let actions = call.params.required("action")?.to_owned();
-    changed(call, done, move |services, caller| async move {
+    run_access_change(call, done, move |services, caller| async move {
         let permission = RolePermission::new(&role, &resource, &actions);
         services
             .access
@@ -285,7 +291,7 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Handler
 }
 
 /// Waits for a change to complete and responds with `done`.
-fn changed<Work>(
+fn run_access_change<Work>(
     call: Call<'_>,
     done: impl Into<String>,
     work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
@@ -295,12 +301,12 @@ where
 {
     let done = done.into();
     let changed = work(Arc::clone(call.services), call.caller());
-    call.done_after(changed, done)
+    call.await_and_reply_success(changed, done)
 }
 
 /// GET `/users`.
 fn users(call: Call<'_>) -> Result<HandlerOutput> {
-    listed(call, |access, wanted, page| {
+    list_access_page(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
         let shown = |user: String| json!({"username": user, "password": ""});
         access.accounts.users(wanted, page).map(shown)
@@ -309,7 +315,7 @@ fn users(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/roles`.
 fn roles(call: Call<'_>) -> Result<HandlerOutput> {
-    listed(call, |access, wanted, page| {
+    list_access_page(call, |access, wanted, page| {
         access
             .accounts
             .bindings(wanted, page)
@@ -322,7 +328,7 @@ fn permissions(call: Call<'_>) -> Result<HandlerOutput> {
     if call.route.dialect != Dialect::V3 && call.params.get("search").is_none() {
         return has_permission(call);
     }
-    listed(call, |access, wanted, page| {
+    list_access_page(call, |access, wanted, page| {
         let shown = |(role, resource, actions): (String, String, domain::access::Actions)| json!({"role": role, "resource": resource, "action": actions.as_str()});
         access.accounts.permissions(wanted, page).map(shown)
     })
@@ -341,7 +347,7 @@ fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(Dialect::V3.reply(has)))
 }
 
-fn listed(
+fn list_access_page(
     call: Call<'_>,
     list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Value>,
 ) -> Result<HandlerOutput> {
@@ -364,7 +370,12 @@ fn user_names(call: Call<'_>) -> Result<HandlerOutput> {
         parts: true,
         ..AccessFilter::default()
     };
-    let names = call.services.access.accounts.users(&wanted, all_names()).items;
+    let names = call
+        .services
+        .access
+        .accounts
+        .users(&wanted, name_search_page())
+        .items;
     call.reply(names)
 }
 
@@ -380,7 +391,7 @@ fn role_names(call: Call<'_>) -> Result<HandlerOutput> {
         .services
         .access
         .accounts
-        .bindings(&wanted, all_names())
+        .bindings(&wanted, name_search_page())
         .items
         .into_iter()
         .map(|(role, _)| role)
@@ -392,7 +403,7 @@ fn role_names(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The page size for name searches. Forms use the response for autocompletion, and some tools treat it as the complete
 /// list.
-fn all_names() -> PageRequest {
+fn name_search_page() -> PageRequest {
     PageRequest {
         number: 1,
         size: usize::MAX,

@@ -1,6 +1,6 @@
 //! Decides how up to date this node's state must be for a request.
 
-use super::routes::{Access, Call, Needs, Verb};
+use super::routes::{Access, Call, RequiredData, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
 
@@ -10,9 +10,9 @@ const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.
 pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     let readiness = &call.services.cluster.readiness;
-    if call.route.needs != Needs::Log
+    if call.route.needs != RequiredData::Log
         || !readiness.is_lagging()
-        || requested(call) == Some(Consistency::Local)
+        || requested_consistency(call) == Some(Consistency::Local)
     {
         return Ok(());
     }
@@ -25,10 +25,10 @@ pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
     let route = call.route;
     match (route.verb, route.needs) {
         (Verb::Get, needs) => {
-            (needs != Needs::Nothing || route.access == Access::Users)
-                && requested(call) == Some(Consistency::Linearizable)
+            (needs != RequiredData::Nothing || route.access == Access::Users)
+                && requested_consistency(call) == Some(Consistency::Linearizable)
         }
-        (_, Needs::Leader) => true,
+        (_, RequiredData::Leader) => true,
         _ => {
             route.path == "/v1/cs/configs"
                 && BULK_PARAMETERS.iter().any(|name| {
@@ -40,6 +40,6 @@ pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
     }
 }
 
-fn requested(call: &Call<'_>) -> Option<Consistency> {
+fn requested_consistency(call: &Call<'_>) -> Option<Consistency> {
     call.params.get("consistency").and_then(Consistency::parse)
 }

@@ -69,7 +69,9 @@ impl Content {
     }
 
     /// A body that `write` produces on a blocking thread while the first parts are being sent.
-    pub(super) fn written(write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static) -> Content {
+    pub(super) fn from_writer(
+        write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static,
+    ) -> Content {
         let (mut writer, content) = Content::parts();
         tokio::task::spawn_blocking(move || {
             let made = write(&mut writer);
@@ -240,7 +242,7 @@ mod tests {
 
     use super::*;
 
-    async fn received(write: impl FnOnce(PartWriter) + Send + 'static) -> io::Result<usize> {
+    async fn received_bytes(write: impl FnOnce(PartWriter) + Send + 'static) -> io::Result<usize> {
         let (writer, content) = Content::parts();
         let work = tokio::task::spawn_blocking(move || write(writer));
         let body = content.collect().await.map(|body| body.to_bytes().len());
@@ -250,14 +252,14 @@ mod tests {
 
     #[tokio::test]
     async fn only_ended_body_is_complete() {
-        let whole = received(|mut writer| {
+        let whole = received_bytes(|mut writer| {
             let made = writer.write_all(&vec![7; 1 << 20]);
             writer.end(made);
         });
         assert_eq!(whole.await.expect("a body"), 1 << 20);
-        let dropped = received(|mut writer| writer.write_all(b"half").expect("room"));
+        let dropped = received_bytes(|mut writer| writer.write_all(b"half").expect("room"));
         assert_eq!(dropped.await.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
-        let failed = received(|writer| writer.end(Err(io::Error::other("tables"))));
+        let failed = received_bytes(|writer| writer.end(Err(io::Error::other("tables"))));
         assert_eq!(failed.await.unwrap_err().to_string(), "tables");
     }
 }

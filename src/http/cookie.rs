@@ -15,7 +15,7 @@ pub(super) const CONSOLE_HEADER: &str = "x-rnacos-console";
 /// The token from the console's cookie.
 pub(super) fn token<'a>(services: &Services, request: &'a Request) -> Option<&'a str> {
     request.header(CONSOLE_HEADER)?;
-    value(request, &services.node.session_name())
+    value(request, &services.node.session_cookie_name())
 }
 
 fn value<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
@@ -29,7 +29,7 @@ fn value<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
 
 /// Sets the cookie with a token, or removes it if the token is empty.
 pub(super) fn set_session_cookie(services: &Services, token: &str, seconds: u32, headers: &mut HeaderMap) {
-    let name = services.node.session_name();
+    let name = services.node.session_cookie_name();
     let cookie = format!("{name}={token}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict");
     if let Ok(cookie) = HeaderValue::try_from(cookie) {
         headers.insert(SET_COOKIE, cookie);
@@ -60,5 +60,5 @@ pub(super) fn set_sso_state_cookie(
 }
 
 fn sso_state_cookie_name(services: &Services) -> String {
-    format!("{}-away", services.node.session_name())
+    format!("{}-away", services.node.session_cookie_name())
 }

@@ -23,7 +23,7 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let why = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
         "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"
     } else if call.who == Identity::Nobody
-        && writes(call.route)
+        && is_write_route(call.route)
         && is_cross_site(request)
         && !request.header("origin").is_some_and(is_allowed)
     {
@@ -32,10 +32,12 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     } else {
         return None;
     };
-    Some(Box::new(call.route.dialect.refuse(StatusCode::FORBIDDEN, why)))
+    Some(Box::new(
+        call.route.dialect.rejection_reply(StatusCode::FORBIDDEN, why),
+    ))
 }
 
-fn writes(route: &Route) -> bool {
+fn is_write_route(route: &Route) -> bool {
     match route.access {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
         Access::OperatorWrite => true,

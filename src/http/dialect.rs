@@ -7,10 +7,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::form::ApiVersion;
-use super::reply::{self, JSON, JSON_UTF8, Reply, RestResult, ResultV2, TEXT, coded};
+use super::reply::{self, JSON, JSON_UTF8, Reply, RestResult, ResultV2, TEXT, with_result_code};
 use crate::api_code::{self, CodedError, TextError};
 use engine::error::Error;
-use engine::shared_json::{LARGE_BYTES, SharedJson};
+use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 
 /// The API version to which a route belongs. It determines the format of responses and errors, and the names of
 /// parameters.
@@ -85,8 +85,8 @@ impl Dialect {
             Enveloped::Rest(_) => br#"{"code":200,"message":null,"data":"#,
             Enveloped::Result(_) => br#"{"code":0,"message":"success","data":"#,
         };
-        if value.len() >= LARGE_BYTES {
-            return reply::with_pieces(
+        if value.len() >= SHARED_JSON_BYTES_MIN {
+            return reply::with_buffers(
                 self.content_type(),
                 [Bytes::from_static(beginning), value, "}".into()],
             );
@@ -96,7 +96,7 @@ impl Dialect {
     }
 
     /// Like [`Dialect::reply`] for a non-empty object, with one additional field whose large JSON is already encoded.
-    pub(super) fn reply_with(
+    pub(super) fn reply_with_field(
         self,
         object: impl Serialize,
         name: &str,
@@ -114,11 +114,11 @@ impl Dialect {
         let head = format!("{head},\"{name}\":");
         let shared = json.shared_prefix().into_iter().chain([json.rest()]).cloned();
         let pieces = [head.into()].into_iter().chain(shared).chain([braces.into()]);
-        Ok(reply::with_pieces(self.content_type(), pieces))
+        Ok(reply::with_buffers(self.content_type(), pieces))
     }
 
     /// The response to a successful change.
-    pub(super) fn done(self, value: impl Serialize) -> Reply {
+    pub(super) fn success_reply(self, value: impl Serialize) -> Reply {
         match self {
             Dialect::V1Naming => match json!(value) {
                 Value::String(text) => reply::text(text),
@@ -130,7 +130,7 @@ impl Dialect {
     }
 
     /// Renders a route-independent rejection: plain text, or `{code,message,data}` in API v3.
-    pub(super) fn refuse(self, status: StatusCode, text: &str) -> Reply {
+    pub(super) fn rejection_reply(self, status: StatusCode, text: &str) -> Reply {
         if self != Dialect::V3 {
             let content_type = (!text.is_empty()).then_some(TEXT);
             return reply::reply(status, content_type, text.to_owned());
@@ -140,7 +140,7 @@ impl Dialect {
             status if status.is_client_error() => (20_002, "parameter validate error"),
             _ => (30_000, "server error"),
         };
-        coded(status, code, message, text)
+        with_result_code(status, code, message, text)
     }
 
     /// Renders an error.
@@ -156,14 +156,15 @@ impl Dialect {
             return reply;
         }
         let text = |TextError { status: code, text }| reply::reply(status(code), Some(TEXT), text);
-        let coded = |error: CodedError| coded(status(error.status), error.code, error.message, error.data);
+        let coded =
+            |error: CodedError| with_result_code(status(error.status), error.code, error.message, error.data);
         match self {
             Dialect::V1Config | Dialect::V1 | Dialect::V1Core => text(api_code::v1(error)),
             Dialect::V1Naming => text(api_code::v1_naming(error)),
             // A server error with the error text as its message, as recorded from Nacos.
             Dialect::V2 | Dialect::V2Core | Dialect::V3 if matches!(error, Error::Unreadable { .. }) => {
                 let error = api_code::v2(error);
-                reply::coded(status(error.status), error.code, &error.data, ())
+                reply::with_result_code(status(error.status), error.code, &error.data, ())
             }
             Dialect::V2 | Dialect::V2Core => coded(api_code::v2(error)),
             Dialect::V3 => coded(api_code::v3(error)),
@@ -185,7 +186,7 @@ impl Dialect {
             }
             Dialect::V2 | Dialect::V2Core => {
                 let text = caused(format!("Request method '{method}' not supported"));
-                coded(StatusCode::INTERNAL_SERVER_ERROR, 500, &text, ())
+                with_result_code(StatusCode::INTERNAL_SERVER_ERROR, 500, &text, ())
             }
             Dialect::V3 if path.contains("/v3/console/") => {
                 let text = caused(format!("Request method '{method}' is not supported"));
@@ -201,9 +202,9 @@ impl Dialect {
 }
 
 /// An error in the format of the route's API version.
-pub(super) fn failure(dialect: Dialect, error: &Error) -> Reply {
+pub(super) fn error_reply(dialect: Dialect, error: &Error) -> Reply {
     let mut reply = dialect.render(error);
-    if error.retryable() {
+    if error.is_retryable() {
         reply
             .headers_mut()
             .insert(RETRY_AFTER, HeaderValue::from_static("1"));

@@ -61,7 +61,7 @@ pub(super) enum ApiVersion {
 }
 
 /// Parameters that may occur several times in every request: a list, and a token that some clients send twice.
-const REPEATABLE: [&str; 2] = ["ids", "accessToken"];
+const REPEATABLE_PARAMS: [&str; 2] = ["ids", "accessToken"];
 
 /// The parameters of a request.
 #[derive(Debug, Default)]
@@ -102,7 +102,7 @@ impl<'a> Params<'a> {
     ///
     /// # Errors
     /// As [`Params::parse`].
-    pub(super) fn with_parts(
+    pub(super) fn parse_multipart(
         query: &'a [u8],
         mut parts: MultipartFields<'a>,
     ) -> Result<Params<'a>, FormError> {
@@ -139,7 +139,7 @@ impl<'a> Params<'a> {
 
     /// The first value of `name`, which must be present but may be empty.
     pub(super) fn required(&self, name: &'static str) -> engine::error::Result<&str> {
-        self.get(name).ok_or(Error::missing(name))
+        self.get(name).ok_or(Error::missing_parameter(name))
     }
 
     /// A number; `None` if the parameter is missing or blank. `kind` is the name of its type in errors, as Nacos writes it.
@@ -196,21 +196,21 @@ impl<'a> Params<'a> {
     }
 
     /// The value of the first of these names that is present.
-    pub(super) fn any(&self, names: &[&str]) -> Option<&str> {
+    pub(super) fn first_present(&self, names: &[&str]) -> Option<&str> {
         names.iter().find_map(|name| self.get(name))
     }
 
     /// The namespace of a config. The parameter of the request's API version takes precedence over those of other
     /// versions.
     pub(super) fn namespace(&self) -> Option<&str> {
-        self.any(match self.version {
+        self.first_present(match self.version {
             ApiVersion::V1 => &["tenant", "namespaceId"],
             ApiVersion::V2 | ApiVersion::V3 => &["namespaceId", "tenant"],
         })
     }
 
     /// How this request spells the default namespace.
-    pub(super) fn spelling(&self) -> NamespaceSpelling {
+    pub(super) fn namespace_spelling(&self) -> NamespaceSpelling {
         NamespaceSpelling(match self.namespace() {
             Some(NamespaceId::PUBLIC) => NamespaceId::PUBLIC,
             _ => "",
@@ -219,7 +219,7 @@ impl<'a> Params<'a> {
 
     /// The group of a config, by the same rule as [`Params::namespace`].
     pub(super) fn group(&self) -> Option<&str> {
-        self.any(match self.version {
+        self.first_present(match self.version {
             ApiVersion::V1 | ApiVersion::V2 => &["group", "groupName"],
             ApiVersion::V3 => &["groupName", "group"],
         })
@@ -227,17 +227,17 @@ impl<'a> Params<'a> {
 
     /// The first ambiguous parameter: one that occurs twice, is written as a list (`name[]`), or was sent as a file.
     /// Parameters that have no effect are ignored.
-    pub(super) fn ambiguous(&self) -> Option<&str> {
+    pub(super) fn first_ambiguous_param(&self) -> Option<&str> {
         let mut seen = BTreeSet::new();
         let is_superseded = |name: &str| match name {
             "tenant" => self.get("namespaceId").is_some(),
             "group" => self.get("groupName").is_some(),
-            _ => REPEATABLE.contains(&name),
+            _ => REPEATABLE_PARAMS.contains(&name),
         };
         let names = self.pairs.iter().map(|(name, _)| &**name);
         names.filter(|name| !is_superseded(name)).find_map(|name| {
             let plain = name.strip_suffix("[]").unwrap_or(name);
-            let is_list = plain != name && !REPEATABLE.contains(&plain) && self.get(plain).is_none();
+            let is_list = plain != name && !REPEATABLE_PARAMS.contains(&plain) && self.get(plain).is_none();
             let is_file = self.files.iter().any(|file| file == name);
             (is_list || is_file || !seen.insert(name)).then_some(plain)
         })
@@ -285,7 +285,7 @@ pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, FormError> {
             }
             b'%' => {
                 let (digits, tail) = tail.split_at_checked(2).ok_or(FormError::Escape)?;
-                decoded.push(hex(digits).ok_or(FormError::Escape)?);
+                decoded.push(parse_hex_byte(digits).ok_or(FormError::Escape)?);
                 tail
             }
             _ => {
@@ -301,7 +301,7 @@ pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, FormError> {
         .map_err(|_| FormError::Encoding)
 }
 
-fn hex(digits: &[u8]) -> Option<u8> {
+fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
     match digits {
         [high, low] => u8::try_from(digit(high)? << 4 | digit(low)?).ok(),
@@ -334,7 +334,7 @@ mod tests {
         assert_eq!(params.get("c"), Some("x y z"));
         assert_eq!(params.get("d"), Some(""));
         assert_eq!(params.get("e"), None);
-        assert_eq!(params.any(&["x", "c"]), Some("x y z"));
+        assert_eq!(params.first_present(&["x", "c"]), Some("x y z"));
     }
 
     #[test]
@@ -366,7 +366,7 @@ mod tests {
     fn repeated_parameter_is_ambiguous() {
         let ambiguous = |query: &'static str| {
             let params = Params::parse(query.as_bytes(), b"").unwrap().of(ApiVersion::V3);
-            params.ambiguous().map(str::to_owned)
+            params.first_ambiguous_param().map(str::to_owned)
         };
         for clear in [
             "",

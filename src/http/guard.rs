@@ -10,17 +10,19 @@ use http::header::{AUTHORIZATION, HeaderValue, RETRY_AFTER};
 
 use super::dialect::Dialect;
 use super::form::Params;
-use super::reply::{self, JSON, JSON_UTF8, Reply, coded};
+use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
 use super::request::Request;
 use super::routes::{Access, Call, Route, Verb};
-use super::server::proxying::Proxying;
+use super::server::proxying::ProxyInfo;
 use super::{cookie, names};
 use crate::service::Services;
 pub(super) use crate::service::access::CallerPermissions;
-use crate::service::access::observed::UnauthorizedRequest;
-use crate::service::access::{self as service, AccessRequirement, Area, Credentials, Denied, Identity};
+use crate::service::access::unauthorized_requests::UnauthorizedRequest;
+use crate::service::access::{
+    self as service, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity,
+};
 use crate::service::base::caller::{Authorization, Caller, RequestInfo};
-use crate::service::base::routing::Routing;
+use crate::service::base::routing::ReleaseOptions;
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -28,7 +30,7 @@ use engine::error::Result;
 /// The protected area of a route; `None` if the route is open to everyone. Routes for configs and services need the
 /// same permissions everywhere, but the area depends on the path: `/v3/admin` belongs to administration and
 /// `/v3/console` to access control.
-fn area(route: &Route) -> Option<Area> {
+fn area(route: &Route) -> Option<ApiArea> {
     let by_class = match route.access {
         Access::Open => return None,
         Access::ConfigRead
@@ -39,15 +41,15 @@ fn area(route: &Route) -> Option<Area> {
         | Access::NamingList
         | Access::NamingWrite
         | Access::Shown
-        | Access::Checked => Area::Applications,
+        | Access::Checked => ApiArea::Applications,
         Access::NamespaceRead | Access::NamespaceWrite | Access::Operator | Access::OperatorWrite => {
-            Area::Administration
+            ApiArea::Administration
         }
-        Access::Users | Access::OwnPassword => Area::Access,
+        Access::Users | Access::OwnPassword => ApiArea::Access,
     };
     Some(match by_class {
-        _ if route.path.starts_with("/v3/console/") => Area::Access,
-        Area::Applications if route.path.starts_with("/v3/admin/") => Area::Administration,
+        _ if route.path.starts_with("/v3/console/") => ApiArea::Access,
+        ApiArea::Applications if route.path.starts_with("/v3/admin/") => ApiArea::Administration,
         area => area,
     })
 }
@@ -70,8 +72,8 @@ fn check(
     who: &Identity,
     class: Access,
     params: &Params<'_>,
-) -> std::result::Result<(), Denied> {
-    let permit = |needs: AccessRequirement<'_>| access.permit(who, &needs);
+) -> std::result::Result<(), AccessDenied> {
+    let permit = |needs: AccessRequirement<'_>| access.check_permission(who, &needs);
     let one_config = |action| {
         let name = names::config(params);
         match name.key() {
@@ -143,7 +145,7 @@ pub(super) fn is_checked_by_handler(call: &Call<'_>) -> bool {
 ///
 /// # Errors
 /// The response that rejects the request, in the format of the route's API version.
-pub(super) async fn admit(
+pub(super) async fn authorize_request(
     services: &Services,
     route: &'static Route,
     request: &Request,
@@ -162,17 +164,17 @@ pub(super) async fn admit(
 /// Returns the client's identity, and whether it sent a password instead of a token.
 async fn identify_and_check(
     services: &Services,
-    area: Area,
+    area: ApiArea,
     route: &'static Route,
     request: &Request,
     params: &Params<'_>,
 ) -> std::result::Result<(Identity, bool), Box<Reply>> {
     let access = &services.access;
-    let is_observed = area == Area::Applications && access.is_observing();
+    let is_observed = area == ApiArea::Applications && access.is_recording_unauthorized_requests();
     if !access.requires_auth(area) && !is_observed {
         return Ok((Identity::Nobody, false));
     }
-    let basic = basic(request);
+    let basic = basic_auth_credentials(request);
     let credentials = credentials(services, request, params, basic.as_ref());
     let (from, by_password) = (address(request), credentials.token.is_none());
     if route.access == Access::Shown && services.ai.store.is_public {
@@ -183,9 +185,9 @@ async fn identify_and_check(
     let attempt = async || match access.identify(&credentials, from).await {
         Ok(who) => {
             let checked = check(access, &who, route.access, params);
-            let is_outside = area != Area::Applications && access.is_only_for_applications(&who);
+            let is_outside = area != ApiArea::Applications && access.is_only_for_applications(&who);
             let checked = match is_outside {
-                true => Err(Denied::OnlyForApplications),
+                true => Err(AccessDenied::OnlyForApplications),
                 false => checked,
             };
             (who, checked)
@@ -202,23 +204,28 @@ async fn identify_and_check(
         return Ok((who, by_password));
     };
     let (user, reason) = access.explain_rejection(&who, &credentials, denied);
-    let refusable = refusable(route, request, &user);
+    let refusable = unauthorized_request(route, request, &user);
     if is_observed {
         access.observed.record_served(&refusable, reason);
         return Ok((who, by_password));
     }
-    if area == Area::Applications {
+    if area == ApiArea::Applications {
         access.observed.record_rejected(&refusable, reason);
     }
     // No user can log in before an administrator exists. Applications get the Nacos messages.
-    let is_early =
-        denied == Denied::NoUser && area != Area::Applications && !access.directory().is_initialized();
-    let denied = if is_early { Denied::NoAdministrator } else { denied };
+    let is_early = denied == AccessDenied::NoUser
+        && area != ApiArea::Applications
+        && !access.directory().is_initialized();
+    let denied = if is_early {
+        AccessDenied::NoAdministrator
+    } else {
+        denied
+    };
     Err(Box::new(denied_reply(route, request.uri.path(), denied)))
 }
 
 /// User and password from HTTP Basic authentication, for tools that support nothing else.
-fn basic(request: &Request) -> Option<(String, String)> {
+fn basic_auth_credentials(request: &Request) -> Option<(String, String)> {
     let value = request.headers.get(AUTHORIZATION)?.to_str().ok()?;
     let (scheme, encoded) = value.split_once(' ')?;
     let bytes = scheme
@@ -269,16 +276,16 @@ pub(super) fn token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
 
 /// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses
 /// `{code,message,data}` as in Nacos 3.2.
-pub(super) fn denied_reply(route: &Route, path: &str, denied: Denied) -> Reply {
+pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> Reply {
     let status = match denied {
         denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
-        Denied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+        AccessDenied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
         _ => StatusCode::FORBIDDEN,
     };
     let mut reply = match route.dialect {
         Dialect::V3 => {
             let text = match denied {
-                Denied::NoUser => {
+                AccessDenied::NoUser => {
                     "Code: 401, Message: User not found! Please check user exist or password is right!."
                         .to_owned()
                 }
@@ -288,7 +295,7 @@ pub(super) fn denied_reply(route: &Route, path: &str, denied: Denied) -> Reply {
                 denied if denied.is_temporary() => (30_000, "server error"),
                 _ => (10_001, "access denied"),
             };
-            coded(status, code, message, text)
+            with_result_code(status, code, message, text)
         }
         Dialect::V1Config => reply::spring_error(status, JSON_UTF8, &denied.to_string(), path),
         _ => reply::spring_error(status, JSON, &denied.to_string(), path),
@@ -301,7 +308,11 @@ pub(super) fn denied_reply(route: &Route, path: &str, denied: Denied) -> Reply {
     reply
 }
 
-fn refusable<'a>(route: &'static Route, request: &'a Request, user: &'a str) -> UnauthorizedRequest<'a> {
+fn unauthorized_request<'a>(
+    route: &'static Route,
+    request: &'a Request,
+    user: &'a str,
+) -> UnauthorizedRequest<'a> {
     UnauthorizedRequest {
         from: address(request),
         client: request.header("user-agent").unwrap_or_default(),
@@ -313,17 +324,21 @@ fn refusable<'a>(route: &'static Route, request: &'a Request, user: &'a str) -> 
 
 impl Call<'_> {
     /// Checks the permission for a resource in a route of class [`Access::Checked`].
-    pub(super) fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
-        self.rights().permit(resource, action)
+    pub(super) fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+        self.permissions().check_permission(resource, action)
     }
 
     /// The part of a list that the client may see, in one namespace or in all.
-    pub(super) fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
-        self.rights().visible(kind, namespace)
+    pub(super) fn visibility_filter(
+        &self,
+        kind: Kind,
+        namespace: Option<&NamespaceId>,
+    ) -> Result<VisibilityFilter> {
+        self.permissions().visibility_filter(kind, namespace)
     }
 
     /// The client's permissions, for work that continues after the request.
-    pub(super) fn rights(&self) -> CallerPermissions {
+    pub(super) fn permissions(&self) -> CallerPermissions {
         CallerPermissions::new(&self.services.access, self.caller())
     }
 
@@ -331,11 +346,11 @@ impl Call<'_> {
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
         let area = area(self.route).unwrap_or_default();
-        // `admit` has already recorded clients without credentials, and the permissions that it checked.
-        let is_recorded = area == Area::Applications
+        // `authorize_request` has already recorded clients without credentials, and the permissions that it checked.
+        let is_recorded = area == ApiArea::Applications
             && self.who != Identity::Nobody
             && is_checked_by_handler(self)
-            && (access.is_observing() || access.requires_auth(area));
+            && (access.is_recording_unauthorized_requests() || access.requires_auth(area));
         let asked = is_recorded.then(|| RequestInfo {
             client: self.request.header("user-agent").unwrap_or_default().to_owned(),
             application: self.request.application().to_owned(),
@@ -348,9 +363,9 @@ impl Call<'_> {
             ip: self.request.client_ip(),
             area,
             asked: asked.map(Arc::new),
-            routing: Routing {
+            routing: ReleaseOptions {
                 emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
-                ..Routing::default()
+                ..ReleaseOptions::default()
             },
             waited: self.waited,
             authorization: self.authorization.clone(),
@@ -362,7 +377,7 @@ impl Call<'_> {
 /// information is not trusted.
 pub(super) fn address(request: &Request) -> IpAddr {
     match request.proxying {
-        Proxying::Forwarded(address) => address.to_canonical(),
-        Proxying::Unchecked | Proxying::Direct | Proxying::Translated => request.peer.ip().to_canonical(),
+        ProxyInfo::Forwarded(address) => address.to_canonical(),
+        ProxyInfo::Unchecked | ProxyInfo::Direct | ProxyInfo::Translated => request.peer.ip().to_canonical(),
     }
 }

@@ -20,7 +20,7 @@ pub(super) enum HandlerOutput {
 }
 
 impl HandlerOutput {
-    pub(super) fn later(reply: impl Future<Output = Result<Reply>> + Send + 'static) -> HandlerOutput {
+    pub(super) fn deferred(reply: impl Future<Output = Result<Reply>> + Send + 'static) -> HandlerOutput {
         HandlerOutput::Later(Box::pin(reply))
     }
 
@@ -30,7 +30,7 @@ impl HandlerOutput {
         work: impl FnOnce(&Services) -> Result<Reply> + Send + 'static,
     ) -> HandlerOutput {
         let services = Arc::clone(services);
-        HandlerOutput::later(async move {
+        HandlerOutput::deferred(async move {
             let work = tokio::task::spawn_blocking(move || work(&services));
             work.await
                 .unwrap_or_else(|error| Err(Error::Internal(error.to_string())))
@@ -38,16 +38,16 @@ impl HandlerOutput {
     }
 
     /// Like [`HandlerOutput::blocking`], for a list of any length. `write` writes the list, and a long one is streamed.
-    pub(super) fn listing(
+    pub(super) fn streamed_list(
         services: &Arc<Services>,
         dialect: Dialect,
-        write: impl FnOnce(&Services, &mut List) -> Result<()> + Send + 'static,
+        write: impl FnOnce(&Services, &mut ListResponseWriter) -> Result<()> + Send + 'static,
     ) -> HandlerOutput {
         let services = Arc::clone(services);
-        HandlerOutput::later(async move {
+        HandlerOutput::deferred(async move {
             let (draft, content) = AdaptiveBodyWriter::new();
             tokio::task::spawn_blocking(move || {
-                let mut list = List { draft, dialect };
+                let mut list = ListResponseWriter { draft, dialect };
                 let written = write(&services, &mut list);
                 list.draft.end(written);
             });
@@ -59,12 +59,12 @@ impl HandlerOutput {
 }
 
 /// The response to a list query, which is streamed as it is written.
-pub(super) struct List {
+pub(super) struct ListResponseWriter {
     draft: AdaptiveBodyWriter,
     dialect: Dialect,
 }
 
-impl List {
+impl ListResponseWriter {
     /// Writes the response value in the format of the route.
     ///
     /// # Errors

@@ -14,7 +14,7 @@ pub(super) use file_extractor::FileExtractor;
 mod file_extractor;
 
 /// Name of the part with a file of configs. It is not a parameter and need not be text.
-const FILE: &str = "file";
+const FILE_PART_NAME: &str = "file";
 
 /// The fields of a body, in their order.
 #[derive(Debug)]
@@ -45,12 +45,12 @@ impl<'a> MultipartFields<'a> {
             delimiter,
             file_fields: Vec::new(),
         };
-        parts.close();
+        parts.stop_at_closing_delimiter();
         Ok(parts)
     }
 
     /// Stops at the closing delimiter. Anything after it is ignored.
-    fn close(&mut self) {
+    fn stop_at_closing_delimiter(&mut self) {
         self.rest = self.rest.filter(|rest| !rest.starts_with(b"--"));
     }
 
@@ -58,7 +58,7 @@ impl<'a> MultipartFields<'a> {
         // A part without headers begins with an empty line, whose line break also ends the line of the delimiter.
         let (part, rest) = split(from, &self.delimiter).ok_or(FormError::Unfinished)?;
         self.rest = Some(rest);
-        self.close();
+        self.stop_at_closing_delimiter();
         let end = memmem::find(part, b"\r\n\r\n").ok_or(FormError::NoName)?;
         let (headers, value) = part.split_at(end);
         Ok(Part {
@@ -72,14 +72,14 @@ impl<'a> MultipartFields<'a> {
         self.file_fields
     }
 
-    /// The content of the part with the name [`FILE`].
+    /// The content of the part with the name [`FILE_PART_NAME`].
     ///
     /// # Errors
     /// The body is incomplete, or a part has no name.
     pub(super) fn file(mut self) -> Result<Option<&'a [u8]>, FormError> {
         while let Some(from) = self.rest.take() {
             let part = self.read(from)?;
-            if part.name()? == FILE {
+            if part.name()? == FILE_PART_NAME {
                 return Ok(Some(part.value));
             }
         }
@@ -171,10 +171,10 @@ impl<'a> Part<'a> {
         disposition.is_some_and(|value| parameter(value, b"filename").is_some())
     }
 
-    /// Name and value as text; `None` for [`FILE`].
+    /// Name and value as text; `None` for [`FILE_PART_NAME`].
     fn field(&self) -> Result<Option<Field<'a>>, FormError> {
         let name = self.name()?;
-        if name == FILE {
+        if name == FILE_PART_NAME {
             return Ok(None);
         }
         let encoding = self.header(b"content-transfer-encoding").unwrap_or(b"binary");
@@ -185,7 +185,7 @@ impl<'a> Part<'a> {
         let charset = self
             .header(b"content-type")
             .and_then(|value| parameter(value, b"charset"));
-        match text(self.value, charset.as_deref()) {
+        match decode_text(self.value, charset.as_deref()) {
             Some(value) => Ok(Some((name, value))),
             None => Err(FormError::Charset(name.into_owned())),
         }
@@ -193,7 +193,7 @@ impl<'a> Part<'a> {
 }
 
 /// The text of a value, unchanged if it is UTF-8. `None` if it is invalid in its charset or the charset is unknown.
-fn text<'a>(value: &'a [u8], charset: Option<&[u8]>) -> Option<Cow<'a, str>> {
+fn decode_text<'a>(value: &'a [u8], charset: Option<&[u8]>) -> Option<Cow<'a, str>> {
     let encoding = charset.map_or(Some(UTF_8), Encoding::for_label)?;
     if encoding == UTF_8 {
         return std::str::from_utf8(value).ok().map(Cow::Borrowed);
@@ -214,7 +214,7 @@ fn parameter<'a>(header: &'a [u8], name: &[u8]) -> Option<Cow<'a, [u8]>> {
             continue;
         };
         let (value, tail) = match tail.strip_prefix(b"\"") {
-            Some(tail) => quoted(tail)?,
+            Some(tail) => parse_quoted_string(tail)?,
             None => {
                 let end = tail.iter().position(|byte| *byte == b';').unwrap_or(tail.len());
                 let (value, tail) = tail.split_at(end);
@@ -230,7 +230,7 @@ fn parameter<'a>(header: &'a [u8], name: &[u8]) -> Option<Cow<'a, [u8]>> {
 }
 
 /// The text up to the closing quote, and the rest after it.
-fn quoted(text: &[u8]) -> Option<(Cow<'_, [u8]>, &[u8])> {
+fn parse_quoted_string(text: &[u8]) -> Option<(Cow<'_, [u8]>, &[u8])> {
     let mut escaped = false;
     let end = text.iter().position(|byte| {
         let ends = *byte == b'"' && !escaped;

@@ -5,7 +5,7 @@
 
 use super::form::{ApiVersion, Params};
 use super::routes::Call;
-use crate::service::config::Name;
+use crate::service::config::RawConfigName;
 use crate::service::naming::ServiceName;
 use domain::archive::ManifestFormat;
 use domain::config::Client;
@@ -13,8 +13,8 @@ use domain::model::{ConfigKey, NamespaceId, ServiceKey, reserved_names, validate
 use engine::error::{Error, Result};
 
 /// The unvalidated name of a config. A handler that needs a valid one calls [`Call::config`].
-pub(super) fn config<'a>(params: &'a Params<'_>) -> Name<'a> {
-    Name {
+pub(super) fn config<'a>(params: &'a Params<'_>) -> RawConfigName<'a> {
+    RawConfigName {
         namespace: params.namespace().or_else(|| {
             // Only import requests use this parameter name.
             params.get("import")?;
@@ -35,7 +35,7 @@ pub(super) fn service<'a>(params: &'a Params<'_>) -> ServiceName<'a> {
 }
 
 /// The archive format, if a GET `/v1/cs/configs` request is an export.
-pub(super) fn export(params: &Params<'_>) -> Option<ManifestFormat> {
+pub(super) fn export_format(params: &Params<'_>) -> Option<ManifestFormat> {
     let markers = [("export", ManifestFormat::V1), ("exportV2", ManifestFormat::V2)];
     let asked = markers
         .into_iter()
@@ -45,7 +45,7 @@ pub(super) fn export(params: &Params<'_>) -> Option<ManifestFormat> {
 
 /// True if a GET `/v1/cs/configs` request is a list query. The list contains only the configs that the caller may read.
 pub(super) fn is_list(params: &Params<'_>) -> bool {
-    params.get("search").is_some() || export(params).is_some()
+    params.get("search").is_some() || export_format(params).is_some()
 }
 
 impl Call<'_> {
@@ -84,9 +84,9 @@ impl Call<'_> {
 
     /// Like [`Call::service`], for v1 and v2 routes where the Java server's framework reports a missing name with a
     /// different message. In v3 there is no difference.
-    pub(super) fn bound_service(&self) -> Result<ServiceKey> {
+    pub(super) fn service_with_spring_errors(&self) -> Result<ServiceKey> {
         if self.params.get("serviceName").is_none() {
-            return Err(Error::missing("serviceName"));
+            return Err(Error::missing_parameter("serviceName"));
         }
         self.service()
     }

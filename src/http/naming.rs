@@ -22,7 +22,7 @@ mod v2;
 mod v3;
 
 use super::routes::Route;
-pub(super) use json::{HealthJson, WithHealth};
+pub(super) use json::{HealthJson, InstanceWithHealthJson};
 
 /// Routes of this module.
 pub(super) static ROWS: &[&[Route]] = &[

@@ -3,8 +3,8 @@
 use serde::Serialize;
 
 use super::form::Params;
-use super::reply::Lazy;
-use crate::service::naming::lists::Window;
+use super::reply::LazyList;
+use crate::service::naming::lists::ListRange;
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 
@@ -95,7 +95,7 @@ impl<T> PageJson<Vec<T>> {
             total_count: page.total,
             page_number: page.number,
             pages_available: page.available,
-            page_items: Lazy(page.items.iter().map(show)),
+            page_items: LazyList(page.items.iter().map(show)),
         }
     }
 }
@@ -111,14 +111,14 @@ impl<T> From<Page<T>> for PageJson<Vec<T>> {
     }
 }
 
-pub(super) fn window(page: PageRequest) -> Window {
-    Window {
+pub(super) fn window(page: PageRequest) -> ListRange {
+    ListRange {
         skip: page.offset(),
         take: page.size,
     }
 }
 
-pub(super) fn page_of<T>(page: PageRequest, total: usize, items: Vec<T>) -> PageJson<Vec<T>> {
+pub(super) fn to_page_json<T>(page: PageRequest, total: usize, items: Vec<T>) -> PageJson<Vec<T>> {
     PageJson::from(Page::new(page, total, items))
 }
 

@@ -3,7 +3,7 @@
 
 use super::routes::Call;
 use crate::service::Caller;
-use crate::service::base::routing::{ProposalOptions, ReleaseSeries};
+use crate::service::base::routing::{MultiPartRelease, ProposalOptions};
 use engine::error::{Error, Result};
 
 impl Call<'_> {
@@ -26,7 +26,7 @@ impl Call<'_> {
     }
 
     /// Whether the response includes the release ID, which Nacos responses do not have.
-    pub(super) fn wants_release(&self) -> Result<bool> {
+    pub(super) fn includes_release_id(&self) -> Result<bool> {
         Ok(self.params.flag("withRelease")?.unwrap_or(false))
     }
 
@@ -42,7 +42,7 @@ impl Call<'_> {
             .unwrap_or_default()
             .clone_into(&mut routing.reason);
         routing.is_dry_run = params.flag("dryRun")?.unwrap_or(false);
-        routing.series = Some(ReleaseSeries::of(params.number("partOf", "long")?));
+        routing.series = Some(MultiPartRelease::from_id(params.number("partOf", "long")?));
         routing.proposal = is_proposed.then_some(ProposalOptions {
             at_ms,
             replaces: None,

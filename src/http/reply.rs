@@ -48,11 +48,15 @@ pub(super) fn text(body: impl Into<Bytes>) -> Reply {
 
 /// Status 200 with a JSON value.
 pub(super) fn json(content_type: HeaderValue, value: &impl Serialize) -> Reply {
-    json_with(StatusCode::OK, content_type, value)
+    json_with_status(StatusCode::OK, content_type, value)
 }
 
 /// A JSON value with any status.
-pub(super) fn json_with(status: StatusCode, content_type: HeaderValue, value: &impl Serialize) -> Reply {
+pub(super) fn json_with_status(
+    status: StatusCode,
+    content_type: HeaderValue,
+    value: &impl Serialize,
+) -> Reply {
     match serde_json::to_vec(value) {
         Ok(body) => reply(status, Some(content_type), body),
         // The response types of this server can always be serialized. If serialization fails anyway, the error is
@@ -62,13 +66,13 @@ pub(super) fn json_with(status: StatusCode, content_type: HeaderValue, value: &i
 }
 
 /// A result with an explicit code, for errors that have a different code elsewhere or none.
-pub(super) fn coded(status: StatusCode, code: i32, message: &str, data: impl Serialize) -> Reply {
-    json_with(status, JSON, &CodedJson { code, message, data })
+pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, data: impl Serialize) -> Reply {
+    json_with_status(status, JSON, &CodedJson { code, message, data })
 }
 
 /// Status 200 with one JSON value on each line, sent while `write` runs.
 pub(super) fn json_lines(write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static) -> Reply {
-    with_content(JSON_LINES, Content::written(write))
+    with_content(JSON_LINES, Content::from_writer(write))
 }
 
 /// Status 200 with a complete or streamed body.
@@ -79,7 +83,7 @@ pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply
 }
 
 /// Status 200 with a body that consists of these buffers. They are not copied.
-pub(super) fn with_pieces(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
+pub(super) fn with_buffers(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
     with_content(content_type, Content::Pieces(pieces.collect()))
 }
@@ -103,7 +107,7 @@ pub(super) fn without_body(reply: Reply) -> Reply {
 
 /// Adds a warning to the response of a change that was applied despite a problem. Non-ASCII characters and `%` are
 /// percent-encoded.
-pub(super) fn warn(headers: &mut HeaderMap, warning: &str) {
+pub(super) fn add_warning_header(headers: &mut HeaderMap, warning: &str) {
     let mut text = String::with_capacity(warning.len());
     for byte in warning.bytes() {
         match byte {
@@ -166,9 +170,9 @@ impl<Data> ResultV2<Data> {
 
 /// A list whose items are produced during serialization, so that they need not all be in memory.
 #[derive(Debug)]
-pub(super) struct Lazy<Items>(pub(super) Items);
+pub(super) struct LazyList<Items>(pub(super) Items);
 
-impl<Items: Iterator<Item: Serialize> + Clone> Serialize for Lazy<Items> {
+impl<Items: Iterator<Item: Serialize> + Clone> Serialize for LazyList<Items> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.0.clone())
     }
@@ -190,16 +194,16 @@ pub(super) fn spring_error(
         path: Cow<'a, str>,
     }
     let body = SpringError {
-        timestamp: domain::model::iso_time(engine::clock::wall_ms()),
+        timestamp: domain::model::format_iso_time(engine::clock::wall_ms()),
         status: status.as_u16(),
         error: status.canonical_reason().unwrap_or_default(),
         message,
         path: quoted(path),
     };
-    json_with(status, content_type, &body)
+    json_with_status(status, content_type, &body)
 }
 
 /// Maps an empty string to null, as the Java server does.
-pub(super) fn or_null(text: &str) -> Option<&str> {
+pub(super) fn empty_to_null(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
 }

@@ -9,7 +9,7 @@ use http::{HeaderMap, Method, Uri};
 use super::file::Upload;
 use super::form::{self, Params};
 use super::multipart::MultipartFields;
-use super::server::proxying::Proxying;
+use super::server::proxying::ProxyInfo;
 use engine::error::{Error, Result};
 
 /// A request whose body has been read.
@@ -30,7 +30,7 @@ pub(super) struct Request {
     /// Remote address of the connection.
     pub peer: SocketAddr,
     /// Information about the client from proxies.
-    pub proxying: Proxying,
+    pub proxying: ProxyInfo,
 }
 
 impl Request {
@@ -50,7 +50,7 @@ impl Request {
                 Params::parse(query, &self.body)
             }
             Some(kind) if is_content_type(kind, b"multipart/form-data") => {
-                MultipartFields::new(kind, &self.body).and_then(|parts| Params::with_parts(query, parts))
+                MultipartFields::new(kind, &self.body).and_then(|parts| Params::parse_multipart(query, parts))
             }
             Some(_) => Params::parse(query, &[]),
         };
@@ -118,12 +118,12 @@ impl Request {
     /// else that of the connection. The client can then choose it freely, so it must not be used for access control.
     pub(super) fn client_ip(&self) -> String {
         let address = match self.proxying {
-            Proxying::Unchecked => match self.claimed_ip() {
+            ProxyInfo::Unchecked => match self.claimed_ip() {
                 Some(claimed) => return claimed.to_owned(),
                 None => self.peer.ip(),
             },
-            Proxying::Forwarded(address) => address,
-            Proxying::Direct | Proxying::Translated => self.peer.ip(),
+            ProxyInfo::Forwarded(address) => address,
+            ProxyInfo::Direct | ProxyInfo::Translated => self.peer.ip(),
         };
         address.to_canonical().to_string()
     }
@@ -138,11 +138,13 @@ impl Request {
 
     /// The address to which notifications may be sent. `claimed` is the address that the client reports. It is only
     /// used behind a trusted NAT gateway; otherwise any client could direct notifications to other machines.
-    pub(super) fn reachable_at(&self, claimed: &str) -> IpAddr {
+    pub(super) fn notification_address(&self, claimed: &str) -> IpAddr {
         match self.proxying {
-            Proxying::Forwarded(address) => address,
-            Proxying::Translated => domain::model::address::ip(claimed.trim()).unwrap_or(self.peer.ip()),
-            Proxying::Unchecked | Proxying::Direct => self.peer.ip(),
+            ProxyInfo::Forwarded(address) => address,
+            ProxyInfo::Translated => {
+                domain::model::address::parse_ip(claimed.trim()).unwrap_or(self.peer.ip())
+            }
+            ProxyInfo::Unchecked | ProxyInfo::Direct => self.peer.ip(),
         }
     }
 }
@@ -154,7 +156,7 @@ fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
 }
 
 /// The path without the prefix `/nacos`.
-pub(super) fn without_context(path: &str) -> &str {
+pub(super) fn strip_context_path(path: &str) -> &str {
     match path.strip_prefix("/nacos") {
         // Users enter the bare context path in a browser.
         Some("") => "/",
@@ -185,7 +187,7 @@ pub(super) mod tests {
             upload: None,
             long_query: None,
             peer: SocketAddr::from(([10, 0, 0, 9], 1234)),
-            proxying: Proxying::Unchecked,
+            proxying: ProxyInfo::Unchecked,
         }
     }
 
@@ -246,15 +248,18 @@ pub(super) mod tests {
     fn notification_address_comes_from_connection_or_trusted_proxy() {
         let headers = [("x-forwarded-for", "10.2.2.2")];
         let mut request = request(Method::GET, "/", &headers, "");
-        let mut seen = |proxying: Proxying| {
+        let mut seen = |proxying: ProxyInfo| {
             request.proxying = proxying;
-            (request.client_ip(), request.reachable_at("10.3.3.3").to_string())
+            (
+                request.client_ip(),
+                request.notification_address("10.3.3.3").to_string(),
+            )
         };
         let pair = |client: &str, reachable: &str| (client.to_owned(), reachable.to_owned());
-        assert_eq!(seen(Proxying::Unchecked), pair("10.2.2.2", "10.0.0.9"));
-        assert_eq!(seen(Proxying::Direct), pair("10.0.0.9", "10.0.0.9"));
-        assert_eq!(seen(Proxying::Translated), pair("10.0.0.9", "10.3.3.3"));
-        let forwarded = Proxying::Forwarded(IpAddr::from([10, 4, 4, 4]));
+        assert_eq!(seen(ProxyInfo::Unchecked), pair("10.2.2.2", "10.0.0.9"));
+        assert_eq!(seen(ProxyInfo::Direct), pair("10.0.0.9", "10.0.0.9"));
+        assert_eq!(seen(ProxyInfo::Translated), pair("10.0.0.9", "10.3.3.3"));
+        let forwarded = ProxyInfo::Forwarded(IpAddr::from([10, 4, 4, 4]));
         assert_eq!(seen(forwarded), pair("10.4.4.4", "10.4.4.4"));
     }
 }

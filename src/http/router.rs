@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use http::Method;
 
-use super::request::without_context;
+use super::request::strip_context_path;
 use super::routes::{Route, Verb};
 use super::table::{ANY_METHOD_PATHS, ROUTES};
 
@@ -38,7 +38,7 @@ static TABLE: LazyLock<HashMap<&'static str, Methods>> = LazyLock::new(|| {
 });
 
 /// Paths with a `{key}`, which are not found by comparing complete paths.
-static KEYED: LazyLock<matchit::Router<&'static Methods>> = LazyLock::new(|| {
+static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static Methods>> = LazyLock::new(|| {
     let mut router = matchit::Router::new();
     for (path, methods) in TABLE.iter().filter(|(path, _)| path.contains('{')) {
         router
@@ -76,17 +76,19 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
 }
 
 fn look_up(path: &str) -> Option<(&'static Methods, &'static Route)> {
-    let exact = TABLE.get(without_context(path));
+    let exact = TABLE.get(strip_context_path(path));
     let methods = exact.or_else(|| {
-        let path = without_context(path.strip_suffix('/').unwrap_or(path));
-        TABLE.get(path).or_else(|| Some(*KEYED.at(path).ok()?.value))
+        let path = strip_context_path(path.strip_suffix('/').unwrap_or(path));
+        TABLE
+            .get(path)
+            .or_else(|| Some(*PARAMETERIZED_ROUTES.at(path).ok()?.value))
     })?;
     let any = methods.iter().flatten().next().and_then(|at| ROUTES.get(*at))?;
     Some((methods, any))
 }
 
 /// The methods of a path for the `Allow` header.
-pub(super) fn allowed(path: &str) -> String {
+pub(super) fn allowed_methods(path: &str) -> String {
     let Some((methods, any)) = look_up(path) else {
         return String::new();
     };

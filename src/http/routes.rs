@@ -7,12 +7,12 @@ use serde::Serialize;
 
 use super::dialect::Dialect;
 use super::form::Params;
-use super::handler_output::{HandlerOutput, List};
+use super::handler_output::{HandlerOutput, ListResponseWriter};
 use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
 use crate::service::base::caller::Authorization;
-use crate::service::clients::expensive::LIST_BYTES;
+use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
 use engine::error::Result;
 
 /// A route.
@@ -25,7 +25,7 @@ pub struct Route {
     /// Permission that a client needs.
     pub access: Access,
     /// Data that the node must have before it can serve the route.
-    pub(super) needs: Needs,
+    pub(super) needs: RequiredData,
     /// Format of responses and errors, and names of parameters.
     pub(super) dialect: Dialect,
     pub(super) handler: Handler,
@@ -51,7 +51,7 @@ impl Route {
 
 /// Data that a node must have before it can serve a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Needs {
+pub(super) enum RequiredData {
     /// The replicated state. A starting or lagging node waits until it has caught up, or responds with 503.
     Log,
     /// Everything that the leader has committed. For writes that compare with the state first.
@@ -156,12 +156,12 @@ impl Call<'_> {
     }
 
     /// Like [`Call::reply`], for a value that must be awaited.
-    pub(super) fn reply_later<Value: Serialize>(
+    pub(super) fn reply_async<Value: Serialize>(
         &self,
         value: impl Future<Output = Result<Value>> + Send + 'static,
     ) -> Result<HandlerOutput> {
         let dialect = self.route.dialect;
-        Ok(HandlerOutput::later(
+        Ok(HandlerOutput::deferred(
             async move { Ok(dialect.reply(value.await?)) },
         ))
     }
@@ -177,31 +177,31 @@ impl Call<'_> {
     }
 
     /// Like [`Call::reply_blocking`], for a list of any length. `write` writes the list, and a long one is streamed.
-    pub(super) fn reply_listing(
+    pub(super) fn reply_with_list(
         &self,
-        write: impl FnOnce(&Services, &mut List) -> Result<()> + Send + 'static,
+        write: impl FnOnce(&Services, &mut ListResponseWriter) -> Result<()> + Send + 'static,
     ) -> Result<HandlerOutput> {
-        self.expensive(
-            LIST_BYTES,
-            HandlerOutput::listing(self.services, self.route.dialect, write),
+        self.run_with_read_permit(
+            LIST_RESERVATION_BYTES,
+            HandlerOutput::streamed_list(self.services, self.route.dialect, write),
         )
     }
 
     /// The response to a successful change, in the format of the route.
-    pub(super) fn done(&self, value: impl Serialize) -> Result<HandlerOutput> {
-        Ok(HandlerOutput::Ready(self.route.dialect.done(value)))
+    pub(super) fn reply_success(&self, value: impl Serialize) -> Result<HandlerOutput> {
+        Ok(HandlerOutput::Ready(self.route.dialect.success_reply(value)))
     }
 
     /// Waits for a change and then responds like [`Call::done`].
-    pub(super) fn done_after(
+    pub(super) fn await_and_reply_success(
         &self,
         change: impl Future<Output = Result<()>> + Send + 'static,
         value: impl Serialize + Send + 'static,
     ) -> Result<HandlerOutput> {
         let dialect = self.route.dialect;
-        Ok(HandlerOutput::later(async move {
+        Ok(HandlerOutput::deferred(async move {
             change.await?;
-            Ok(dialect.done(value))
+            Ok(dialect.success_reply(value))
         }))
     }
 
@@ -221,7 +221,7 @@ macro_rules! rows {
             verb: $crate::http::routes::Verb::$verb,
             path: $path,
             access: $crate::http::routes::Access::$access,
-            needs: $crate::http::routes::Needs::$needs,
+            needs: $crate::http::routes::RequiredData::$needs,
             dialect: $crate::http::dialect::Dialect::$dialect,
             handler: $handler,
         },)*]

@@ -29,7 +29,7 @@ pub enum Port {
 }
 
 impl Port {
-    fn serves(self, route: &Route) -> bool {
+    fn serves_route(self, route: &Route) -> bool {
         let of_console = ["/v3/console/", "/v3/auth/", "/assets/", "/rnacos"];
         let is_page = route.path == "/" || route.path == "/index.html";
         let is_health = route.access == Access::Open && route.path.ends_with("/health");

@@ -17,12 +17,12 @@ mod failures;
 mod local_commands;
 mod local_tokens;
 pub mod logins;
-pub mod observed;
 mod passwords;
 mod permissions;
 pub mod review;
 pub mod sso;
 pub(super) mod tokens;
+pub mod unauthorized_requests;
 pub mod user_list;
 pub mod users;
 
@@ -30,26 +30,26 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::service::base::caller::{Area, Identity};
+pub use crate::service::base::caller::{ApiArea, Identity};
 use crate::service::base::caller::{Authorization, LoginRequirement};
-use crate::service::base::freshness::Freshness;
+use crate::service::base::freshness::ReadIndexBatcher;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use accounts::Accounts;
-pub use domain::access::Denied;
+pub use domain::access::AccessDenied;
 use domain::access::{
-    ADMINISTRATOR, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
+    ADMINISTRATOR_ROLE, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
 };
 use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::settings::{self, Guarded};
-use failures::Failures;
-use logins::Logins;
-use observed::UnauthorizedRequestLog;
-use passwords::Passwords;
+use failures::LoginFailureLimiter;
+use logins::LoginHistory;
+use passwords::PasswordVerifier;
 pub use permissions::CallerPermissions;
-pub use sso::{COOKIE_S, CallbackParams};
-use tokens::Tokens;
+pub use sso::{CallbackParams, LOGIN_COOKIE_TTL_S};
+use tokens::TokenCache;
+use unauthorized_requests::UnauthorizedRequestLog;
 
 /// Timeout for catching up with the leader before a request is denied. Without a leader, this node decides from its
 /// local state.
@@ -63,14 +63,14 @@ pub struct Access {
     log: ReplicatedLog,
     state: Arc<Reader>,
     /// Coalesces the queries to the leader that precede denials.
-    freshness: Freshness,
+    freshness: ReadIndexBatcher,
     settings: settings::Access,
-    tokens: Tokens,
-    passwords: Passwords,
-    failures: Failures,
+    tokens: TokenCache,
+    passwords: PasswordVerifier,
+    failures: LoginFailureLimiter,
     /// Requests that were rejected, or would be if logins were required.
     pub observed: UnauthorizedRequestLog,
-    logins: Logins,
+    logins: LoginHistory,
     /// Tokens for the command line on this machine.
     tickets: local_tokens::LocalTokens,
     /// Authenticates external accounts.
@@ -107,7 +107,7 @@ pub enum AccessRequirement<'a> {
 impl Access {
     /// Creates the access control service.
     pub fn new(
-        shared: &Shared,
+        shared: &SharedDependencies,
         settings: settings::Access,
         company: external_accounts::ExternalAuthenticator,
     ) -> Access {
@@ -115,12 +115,12 @@ impl Access {
             accounts: Accounts::new(shared, &settings),
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            freshness: Freshness::default(),
-            tokens: Tokens::default(),
-            passwords: Passwords::new(),
-            failures: Failures::new(settings.failures_per_minute),
+            freshness: ReadIndexBatcher::default(),
+            tokens: TokenCache::default(),
+            passwords: PasswordVerifier::new(),
+            failures: LoginFailureLimiter::new(settings.failures_per_minute),
             observed: UnauthorizedRequestLog::default(),
-            logins: Logins::default(),
+            logins: LoginHistory::default(),
             tickets: local_tokens::LocalTokens::default(),
             company,
             settings,
@@ -128,22 +128,22 @@ impl Access {
     }
 
     /// True if requests of this area are checked.
-    pub fn requires_auth(&self, area: Area) -> bool {
-        match self.requirement(area) {
+    pub fn requires_auth(&self, area: ApiArea) -> bool {
+        match self.login_requirement(area) {
             LoginRequirement::Never => false,
             LoginRequirement::Always => true,
-            requirement => requirement.applies(&self.state.access()),
+            requirement => requirement.is_required(&self.state.access_directory()),
         }
     }
 
-    fn requirement(&self, area: Area) -> LoginRequirement {
+    fn login_requirement(&self, area: ApiArea) -> LoginRequirement {
         match area {
-            Area::Applications => match self.settings.applications {
+            ApiArea::Applications => match self.settings.applications {
                 Some(Guarded::Always) => LoginRequirement::Always,
                 Some(_) => LoginRequirement::Never,
                 None => LoginRequirement::BySwitch,
             },
-            Area::Administration => match self.settings.administration {
+            ApiArea::Administration => match self.settings.administration {
                 Guarded::Never => LoginRequirement::Never,
                 // A password in the settings enables authentication, even before the administrator is created.
                 Guarded::FromFirstAdministrator if self.settings.first_administrator.is_none() => {
@@ -151,8 +151,8 @@ impl Access {
                 }
                 Guarded::Always | Guarded::FromFirstAdministrator => LoginRequirement::Always,
             },
-            Area::Access if self.settings.access => LoginRequirement::Always,
-            Area::Access => LoginRequirement::Never,
+            ApiArea::Access if self.settings.access => LoginRequirement::Always,
+            ApiArea::Access => LoginRequirement::Never,
         }
     }
 
@@ -162,15 +162,15 @@ impl Access {
     /// [`Caller::authorization`]: crate::service::Caller::authorization
     pub(crate) async fn authorize<Refusal, Check>(
         &self,
-        area: Area,
+        area: ApiArea,
         check: impl Fn() -> Check,
     ) -> Result<(Identity, Option<Authorization>), Refusal>
     where
         Check: Future<Output = Result<(Identity, bool), Refusal>>,
     {
-        let requirement = self.requirement(area);
+        let requirement = self.login_requirement(area);
         loop {
-            let directory = self.state.access();
+            let directory = self.state.access_directory();
             let (who, by_password) = check().await?;
             if requirement == LoginRequirement::Never {
                 return Ok((who, None));
@@ -192,36 +192,40 @@ impl Access {
 
     /// Returns the authentication mode for applications: the setting of this node or, if that is unset, the
     /// cluster-wide switch.
-    fn applications(&self) -> Guarded {
+    fn application_auth_mode(&self) -> Guarded {
         match self.settings.applications {
             Some(guarded) => guarded,
-            None if self.state.access().requires_logins() => Guarded::Always,
+            None if self.state.access_directory().requires_logins() => Guarded::Always,
             None => Guarded::FromFirstAdministrator,
         }
     }
 
     /// True while a console must ask the user to create the first administrator.
     pub fn needs_first_administrator(&self) -> bool {
-        self.requires_auth(Area::Access) && !self.state.access().is_initialized()
+        self.requires_auth(ApiArea::Access) && !self.state.access_directory().is_initialized()
     }
 
     /// Authenticates a client. Missing credentials yield [`Identity::Nobody`]; invalid ones are an error.
     ///
     /// # Errors
     /// The reason for which the credentials were rejected.
-    pub async fn identify(&self, credentials: &Credentials<'_>, from: IpAddr) -> Result<Identity, Denied> {
-        if self.is_server(credentials) {
+    pub async fn identify(
+        &self,
+        credentials: &Credentials<'_>,
+        from: IpAddr,
+    ) -> Result<Identity, AccessDenied> {
+        if self.has_server_identity(credentials) {
             return Ok(Identity::Server);
         }
         if let Some(token) = credentials.token {
             if self.tickets.is_valid(token) {
                 return Ok(Identity::Machine);
             }
-            return match TokenHash::of(token) {
-                Some(hash) => self.api_token(&hash),
+            return match TokenHash::from_token(token) {
+                Some(hash) => self.api_token_identity(&hash),
                 None => match self.token_user(token) {
                     Ok(user) => Ok(Identity::User(user)),
-                    Err(denied @ Denied::Token(_)) => Box::pin(self.identify_program(token))
+                    Err(denied @ AccessDenied::Token(_)) => Box::pin(self.authenticate_provider_token(token))
                         .await
                         .unwrap_or(Err(denied)),
                     Err(denied) => Err(denied),
@@ -239,7 +243,7 @@ impl Access {
 
     /// The identity that a token represents, whether or not logins are required. [`Identity::Nobody`] if the token is
     /// invalid.
-    pub async fn bearer(&self, token: Option<&str>, from: IpAddr) -> Identity {
+    pub async fn token_identity(&self, token: Option<&str>, from: IpAddr) -> Identity {
         let credentials = Credentials {
             token,
             ..Credentials::default()
@@ -249,23 +253,30 @@ impl Access {
 
     /// True for administrators, and for the command line on this machine.
     pub fn is_administrator(&self, who: &Identity) -> bool {
-        *who != Identity::Nobody && self.permit(who, &AccessRequirement::Administrator).is_ok()
+        *who != Identity::Nobody
+            && self
+                .check_permission(who, &AccessRequirement::Administrator)
+                .is_ok()
     }
 
     /// Checks that a client has the permission that a request requires.
     ///
     /// # Errors
     /// The client is not logged in, or has no permission.
-    pub fn permit(&self, who: &Identity, needs: &AccessRequirement<'_>) -> Result<(), Denied> {
-        self.permit_by(|| self.state.access(), who, needs)
+    pub fn check_permission(
+        &self,
+        who: &Identity,
+        needs: &AccessRequirement<'_>,
+    ) -> Result<(), AccessDenied> {
+        self.check_permission_with_directory(|| self.state.access_directory(), who, needs)
     }
 
-    fn permit_by(
+    fn check_permission_with_directory(
         &self,
         directory: impl FnOnce() -> Arc<Directory>,
         who: &Identity,
         needs: &AccessRequirement<'_>,
-    ) -> Result<(), Denied> {
+    ) -> Result<(), AccessDenied> {
         match (needs, who) {
             (AccessRequirement::Nothing, _)
             | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
@@ -278,53 +289,59 @@ impl Access {
         let directory = directory();
         let mut roles = who.roles(&directory);
         let allowed = match needs {
-            AccessRequirement::Resource(resource, action) => directory.permits(roles, resource, *action),
+            AccessRequirement::Resource(resource, action) => {
+                directory.permits_action(roles, resource, *action)
+            }
             AccessRequirement::AnyOf(kind, namespace, group) => {
-                let visible = directory.visible(roles, *kind, Some(namespace));
+                let visible = directory.visibility_filter(roles, *kind, Some(namespace));
                 visible.is_some_and(|visible| group.is_none_or(|group| visible.allows_any_in_group(group)))
             }
-            _ => roles.any(|role| role == ADMINISTRATOR),
+            _ => roles.any(|role| role == ADMINISTRATOR_ROLE),
         };
-        if allowed { Ok(()) } else { Err(Denied::NotAllowed) }
+        if allowed {
+            Ok(())
+        } else {
+            Err(AccessDenied::NotAllowed)
+        }
     }
 
     /// Returns a filter for the resources that a client may list, in one namespace or in all. Fails if the client may
     /// read nothing.
     ///
     /// # Errors
-    /// As [`Access::permit`].
-    pub fn visible(
+    /// As [`Access::check_permission`].
+    pub fn visibility_filter(
         &self,
         who: &Identity,
         kind: Kind,
         namespace: Option<&str>,
-    ) -> Result<VisibilityFilter, Denied> {
+    ) -> Result<VisibilityFilter, AccessDenied> {
         if *who == Identity::Nobody {
             return Err(self.unauthenticated_error());
         }
-        let directory = self.state.access();
+        let directory = self.state.access_directory();
         directory
-            .visible(who.roles(&directory), kind, namespace)
-            .ok_or(Denied::NotAllowed)
+            .visibility_filter(who.roles(&directory), kind, namespace)
+            .ok_or(AccessDenied::NotAllowed)
     }
 
     /// Call before rejecting a client with these credentials. The user, password or permission may have just been
     /// changed through another node, so this node catches up with the leader, using one query for all waiting requests.
     /// Returns whether the check must be repeated.
-    pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: Denied) -> bool {
+    pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
-            Denied::NotAllowed | Denied::OnlyForApplications => true,
+            AccessDenied::NotAllowed | AccessDenied::OnlyForApplications => true,
             // A password was already checked against the leader's state.
-            Denied::NoUser | Denied::Token(TokenError::Expired) => credentials.token.is_some(),
-            Denied::NoAdministrator => true,
-            Denied::NotLoggedIn
-            | Denied::Token(_)
-            | Denied::TooManyFailures
-            | Denied::Locked
-            | Denied::NameTaken
-            | Denied::CompanySilent
-            | Denied::NotStored
-            | Denied::Starting => false,
+            AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired) => credentials.token.is_some(),
+            AccessDenied::NoAdministrator => true,
+            AccessDenied::NotLoggedIn
+            | AccessDenied::Token(_)
+            | AccessDenied::TooManyFailures
+            | AccessDenied::Locked
+            | AccessDenied::NameTaken
+            | AccessDenied::CompanySilent
+            | AccessDenied::NotStored
+            | AccessDenied::Starting => false,
         };
         may_change && self.catch_up().await
     }
@@ -333,11 +350,13 @@ impl Access {
     async fn catch_up(&self) -> bool {
         let round = |ends| self.log.consensus().read_index(ends);
         let deadline = clock::now() + CATCH_UP_TIMEOUT;
-        let caught_up = self.freshness.since(self.freshness.now(), deadline, round);
+        let caught_up = self
+            .freshness
+            .wait_for_read_index(self.freshness.now(), deadline, round);
         caught_up.await.is_ok()
     }
 
-    fn is_server(&self, credentials: &Credentials<'_>) -> bool {
+    fn has_server_identity(&self, credentials: &Credentials<'_>) -> bool {
         let given = credentials.server_identity;
         let known = self.settings.server_identity.as_ref();
         known.zip(given).is_some_and(|((_, value), given)| {
@@ -354,17 +373,21 @@ impl Access {
     }
 
     /// The error for an unauthenticated client.
-    fn unauthenticated_error(&self) -> Denied {
-        let is_awaited = self.settings.first_administrator.is_some() && !self.state.access().is_initialized();
-        if is_awaited || !self.state.has(Feature::AccessControl) && !self.state.access().is_initialized() {
-            Denied::Starting
+    fn unauthenticated_error(&self) -> AccessDenied {
+        let is_awaited =
+            self.settings.first_administrator.is_some() && !self.state.access_directory().is_initialized();
+        if is_awaited
+            || !self.state.has_feature(Feature::AccessControl)
+                && !self.state.access_directory().is_initialized()
+        {
+            AccessDenied::Starting
         } else {
-            Denied::NoUser
+            AccessDenied::NoUser
         }
     }
 
     /// An immutable snapshot of the current users, roles and permissions.
     pub fn directory(&self) -> Arc<Directory> {
-        self.state.access()
+        self.state.access_directory()
     }
 }

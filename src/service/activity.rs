@@ -8,9 +8,9 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 
 use super::access::CallerPermissions;
-use super::access::audit::{AuditFilter, AuditLogRow, SCANNED_ROWS_MAX, row};
-use super::base::outcome::unreadable;
-use super::search::SearchText;
+use super::access::audit::{AuditFilter, AuditLogRow, SCANNED_ROWS_MAX, to_audit_log_row};
+use super::base::outcome::table_read_error;
+use super::search::SearchPattern;
 use super::services::Services;
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::ai::owner::owner;
@@ -37,7 +37,7 @@ pub struct ActivityFilter {
     /// Filter by user, action, target and time.
     pub audit: AuditFilter,
     /// Substring of the target, the user, the address, the reason, or the name of an AI registry entry.
-    pub part: SearchText,
+    pub part: SearchPattern,
     /// Namespace to match; `None` for all namespaces.
     pub namespace: Option<NamespaceId>,
     /// Resource kinds to include.
@@ -58,7 +58,7 @@ pub struct ActivityFilter {
     schemars(rename = "ActivityEntry")
 )]
 #[serde(rename_all = "camelCase")]
-pub struct Change {
+pub struct ActivityEntry {
     #[serde(flatten)]
     row: AuditLogRow,
     kind: StoredKind,
@@ -80,7 +80,7 @@ pub struct Change {
 #[derive(Debug, Default, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct ActivityPage {
-    items: Vec<Change>,
+    items: Vec<ActivityEntry>,
     /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
     next: Option<u64>,
 }
@@ -109,14 +109,14 @@ impl Services {
         below: Option<u64>,
         size: usize,
     ) -> Result<ActivityPage> {
-        let mut sight = ReadScope::of(rights);
+        let mut sight = ReadScope::for_caller(rights);
         let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
         // The rows of one change are consecutive. The filter is applied once all of them have been read.
-        let mut open: Option<Change> = None;
-        let read = self.configs.state.audit(below, |number, record| {
+        let mut open: Option<ActivityEntry> = None;
+        let read = self.configs.state.for_each_audit_row(below, |number, record| {
             let is_older = wanted.audit.from_ms.is_some_and(|from| record.at_ms < from);
             older = if is_older { older + 1 } else { 0 };
-            let change = match self.change_of(number, record, &mut sight) {
+            let change = match self.to_activity_entry(number, record, &mut sight) {
                 Ok(change) => change,
                 Err(error) => {
                     failed = Err(error);
@@ -140,7 +140,7 @@ impl Services {
             open = change;
             ControlFlow::Continue(())
         });
-        read.map_err(unreadable)?;
+        read.map_err(table_read_error)?;
         page.items.extend(open.filter(|open| wanted.matches(open)));
         failed.map(|()| page)
     }
@@ -171,19 +171,24 @@ impl Services {
     }
 
     /// Converts an audit record into an activity feed entry; `None` if the caller may not see it.
-    fn change_of(&self, number: u64, record: Record, sight: &mut ReadScope<'_>) -> Result<Option<Change>> {
+    fn to_activity_entry(
+        &self,
+        number: u64,
+        record: Record,
+        sight: &mut ReadScope<'_>,
+    ) -> Result<Option<ActivityEntry>> {
         let action = Action::from_name(&record.action).unwrap_or(Action::AuditLost);
-        let subject = AuditSubject::of(action, &record.target);
+        let subject = AuditSubject::from_audit_row(action, &record.target);
         let (mut kind, mut name, mut version, mut shown_action) = (subject.kind, None, None, None);
         match (kind, subject.namespace, subject.item) {
             (StoredKind::Config, Some(namespace), Some((group, data_id)))
                 if StoredKind::is_ai_group(group) =>
             {
                 let key = ConfigKey::new(&NamespaceId::new(namespace), group, data_id);
-                name = self.owner_of(&key)?;
+                name = self.owning_ai_entry(&key)?;
                 if let Some(name) = &name {
-                    kind = StoredKind::of_group(group);
-                    version = version_in(&key, name);
+                    kind = StoredKind::from_config_group(group);
+                    version = version_from_config_key(&key, name);
                     shown_action = Some(ai_action(&key, action == Action::ConfigRemove));
                 }
             }
@@ -192,11 +197,13 @@ impl Services {
                 let change = record.version_change();
                 let change = change.filter(|change| matches!(change.state, None | Some(State::Online)));
                 if change.as_ref().is_some_and(|change| change.state.is_none()) {
-                    shown_action = kind.actions().last().map(|delete| delete.name());
+                    shown_action = kind.audit_actions().last().map(|delete| delete.name());
                 }
                 version = change.map(|change| change.version.into());
             }
-            (StoredKind::Webhook, ..) if record.detail == Record::ADDED => shown_action = Some("webhook.add"),
+            (StoredKind::Webhook, ..) if record.detail == Record::WEBHOOK_ADDED_DETAIL => {
+                shown_action = Some("webhook.add")
+            }
             _ => {}
         }
         if !sight.is_administrator
@@ -211,10 +218,10 @@ impl Services {
         let is_draft = record
             .version_change()
             .is_some_and(|change| change.state == Some(State::Draft));
-        let (is_emergency, mut row) = (emergency.is_some(), row(number, record));
+        let (is_emergency, mut row) = (emergency.is_some(), to_audit_log_row(number, record));
         row.reason = emergency.unwrap_or(row.reason);
         row.action = shown_action.map_or(row.action, str::to_owned);
-        Ok(Some(Change {
+        Ok(Some(ActivityEntry {
             row,
             kind,
             namespace_id,
@@ -227,7 +234,7 @@ impl Services {
     }
 
     /// The MCP server or agent that a config belongs to, or belonged to before it was deleted.
-    fn owner_of(&self, key: &ConfigKey) -> Result<Option<String>> {
+    fn owning_ai_entry(&self, key: &ConfigKey) -> Result<Option<String>> {
         let of = |attributes: &Attributes| owner(key.group(), attributes).map(str::to_owned);
         if let Some(entry) = self.configs.state.get(key) {
             return Ok(of(&entry.attributes));
@@ -258,21 +265,22 @@ impl Services {
                 ..Resource::all(kind, id.as_str())
             })
         };
-        let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.shows(&config));
+        let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.is_visible(&config));
         Ok(match subject.kind {
             StoredKind::Config | StoredKind::Prompt | StoredKind::Skill => {
-                name.is_some_and(|name| sight.ai.shows(&Resource::ai(&id, Some(name)))) || shows_config()
+                name.is_some_and(|name| sight.ai.is_visible(&Resource::ai(&id, Some(name)))) || shows_config()
             }
             StoredKind::Service | StoredKind::Override => {
-                item(Kind::Naming).is_some_and(|service| sight.services.shows(&service))
+                item(Kind::Naming).is_some_and(|service| sight.services.is_visible(&service))
             }
             StoredKind::Proposal => {
                 let stored =
                     Record::parse_proposal_number(target).map(|(id, _)| self.configs.state.proposal(id));
-                match stored.transpose().map_err(unreadable)?.flatten() {
+                match stored.transpose().map_err(table_read_error)?.flatten() {
                     // The reason of a proposal may mention any of its configs.
                     Some(proposal) => {
-                        let is_read = |one: &Resource<'_>| sight.configs.shows(one) || sight.ai.shows(one);
+                        let is_read =
+                            |one: &Resource<'_>| sight.configs.is_visible(one) || sight.ai.is_visible(one);
                         proposal.rules.is_none()
                             && proposal
                                 .configs
@@ -285,27 +293,27 @@ impl Services {
             _ => *sight
                 .namespaces
                 .entry(namespace.to_owned())
-                .or_insert_with(|| sight.rights.can_read_in(&id)),
+                .or_insert_with(|| sight.rights.can_read_namespace(&id)),
         })
     }
 }
 
 impl ReadScope<'_> {
-    fn of(rights: &CallerPermissions) -> ReadScope<'_> {
+    fn for_caller(rights: &CallerPermissions) -> ReadScope<'_> {
         ReadScope {
             rights,
             is_administrator: rights.require_administrator().is_ok(),
-            configs: rights.readable(Kind::Config),
-            services: rights.readable(Kind::Naming),
-            ai: rights.readable(Kind::Ai),
+            configs: rights.visibility_filter_or_empty(Kind::Config),
+            services: rights.visibility_filter_or_empty(Kind::Naming),
+            ai: rights.visibility_filter_or_empty(Kind::Ai),
             namespaces: HashMap::new(),
         }
     }
 }
 
-impl Change {
+impl ActivityEntry {
     /// Merges the preceding row into this change, if it belongs to the same change of the same entry.
-    fn merge(&mut self, before: &Change) -> bool {
+    fn merge(&mut self, before: &ActivityEntry) -> bool {
         let (own, other) = (&self.row, &before.row);
         let is_near = own.at_ms.abs_diff(other.at_ms) <= MERGE_WINDOW_MS;
         let is_part = match self.kind {
@@ -332,14 +340,15 @@ impl Change {
 }
 
 impl ActivityFilter {
-    fn matches(&self, change: &Change) -> bool {
-        let Change { row, name, .. } = change;
+    fn matches(&self, change: &ActivityEntry) -> bool {
+        let ActivityEntry { row, name, .. } = change;
         let texts = [&row.target, &row.user, &row.address, &row.reason];
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
         // The registry creates these services for MCP servers. The row of the server already describes the change.
-        let subject = AuditSubject::of_resource(change.kind, &row.target).and_then(|subject| subject.item);
-        let is_made =
-            change.kind == StoredKind::Service && subject.is_some_and(|(group, _)| group == mcp::ENDPOINTS);
+        let subject =
+            AuditSubject::from_resource_string(change.kind, &row.target).and_then(|subject| subject.item);
+        let is_made = change.kind == StoredKind::Service
+            && subject.is_some_and(|(group, _)| group == mcp::MCP_ENDPOINT_GROUP);
         (!is_made || !self.audit.target.is_blank())
             && self.audit.matches(&row.user, &row.action, &row.target, row.at_ms)
             && texts.into_iter().chain(name).any(|text| self.part.matches(text))
@@ -352,10 +361,10 @@ impl ActivityFilter {
 }
 
 /// The version of an MCP server or an agent, if this config stores one.
-fn version_in(key: &ConfigKey, name: &str) -> Option<String> {
+fn version_from_config_key(key: &ConfigKey, name: &str) -> Option<String> {
     let version = match key.group() {
-        mcp::SERVERS => mcp::parse_version_data_id(key.data_id()).map(|(_, version)| version),
-        agent::CARDS => key.data_id().strip_prefix(&agent::card_id(name, "")),
+        mcp::MCP_SERVER_GROUP => mcp::parse_version_data_id(key.data_id()).map(|(_, version)| version),
+        agent::AGENT_CARD_GROUP => key.data_id().strip_prefix(&agent::card_data_id(name, "")),
         _ => None,
     };
     version.map(str::to_owned)
@@ -364,8 +373,8 @@ fn version_in(key: &ConfigKey, name: &str) -> Option<String> {
 /// Returns the action name for a change of an AI registry config. Tools and resources are also removed when a version
 /// is released again without them.
 fn ai_action(key: &ConfigKey, is_removed: bool) -> &'static str {
-    let is_deleted = is_removed && ![mcp::TOOLS, mcp::RESOURCES].contains(&key.group());
-    match (StoredKind::of_group(key.group()), is_deleted) {
+    let is_deleted = is_removed && ![mcp::MCP_TOOLS_GROUP, mcp::MCP_RESOURCES_GROUP].contains(&key.group());
+    match (StoredKind::from_config_group(key.group()), is_deleted) {
         (StoredKind::Agent, true) => "agent.delete",
         (StoredKind::Agent, false) => "agent.change",
         (_, true) => "mcp.delete",

@@ -29,12 +29,12 @@ use serde_json::value::RawValue;
 pub use self::agents::{AgentRelease, Agents};
 pub use self::find::AiSearchHit;
 use self::index::McpIndex;
-pub use self::mcp::{Audience, McpServers, ServerJson};
+pub use self::mcp::{McpClientKind, McpServers, ServerJson};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};
-use self::resources::{AppliedResources, Resources};
-pub use self::store::{Store, namespace};
+use self::resources::{AiResourceIndex, AiResources};
+pub use self::store::{Store, parse_namespace};
 use super::base::readiness::Readiness;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use domain::ai::Object;
 use engine::error::{Error, Result};
 
@@ -46,7 +46,7 @@ pub struct AiRegistry {
     /// MCP servers.
     pub mcp: Arc<McpServers>,
     /// Prompts and skills.
-    pub resources: Arc<Resources>,
+    pub resources: Arc<AiResources>,
     /// Storage and permission checks shared by all parts.
     pub store: Store,
     readiness: Arc<Readiness>,
@@ -55,10 +55,10 @@ pub struct AiRegistry {
 impl AiRegistry {
     /// Creates the AI registry. `index` and `applied` must be notified of state changes.
     pub fn new(
-        shared: &Shared,
+        shared: &SharedDependencies,
         store: Store,
         index: Arc<McpIndex>,
-        applied: Arc<AppliedResources>,
+        applied: Arc<AiResourceIndex>,
     ) -> AiRegistry {
         AiRegistry {
             agents: Agents { store: store.clone() },
@@ -67,7 +67,7 @@ impl AiRegistry {
                 index,
                 programs: client_endpoints::ClientEndpointCache::default(),
             }),
-            resources: Arc::new(Resources::new(store.clone(), applied)),
+            resources: Arc::new(AiResources::new(store.clone(), applied)),
             store,
             readiness: Arc::clone(&shared.readiness),
         }
@@ -86,7 +86,7 @@ impl AiRegistry {
 ///
 /// # Errors
 /// The text is not a JSON object.
-pub fn object(name: &'static str, json: &str) -> Result<Object> {
+pub fn parse_json_object(name: &'static str, json: &str) -> Result<Object> {
     serde_json::from_str(json)
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
 }
@@ -95,7 +95,7 @@ pub fn object(name: &'static str, json: &str) -> Result<Object> {
 ///
 /// # Errors
 /// The text is not a JSON object.
-pub fn raw_object(name: &'static str, json: &str) -> Result<Option<Box<RawValue>>> {
+pub fn parse_raw_json_object(name: &'static str, json: &str) -> Result<Option<Box<RawValue>>> {
     let value: Box<RawValue> = serde_json::from_str(json)
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))?;
     match value.get().as_bytes().first() {

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::access::tokens::constant_time_eq;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
@@ -53,7 +53,7 @@ pub struct BackupResults {
 
 impl Backups {
     /// Creates the backup service.
-    pub fn new(shared: &Shared, settings: &settings::Storage) -> Backups {
+    pub fn new(shared: &SharedDependencies, settings: &settings::Storage) -> Backups {
         Backups {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -66,7 +66,7 @@ impl Backups {
     }
 
     /// Returns whether automatic and scripted backups contain password hashes and token secrets.
-    pub fn with_secrets(&self) -> bool {
+    pub fn includes_secrets(&self) -> bool {
         self.with_secrets
     }
 
@@ -100,15 +100,15 @@ impl Backups {
         }
     }
 
-    pub(super) fn render(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut Page) {
         let results = self.results();
         // Without automatic backups there is no value, so that no alert about an old backup is raised.
         let good_s = match &self.plan {
             Some(_) => results.good_ms as f64 / 1_000.0,
             None => f64::NAN,
         };
-        page.number(&names::BACKUP_TIME, &[], good_s);
-        page.count(&names::BACKUP_FAILURES, &[], results.failures);
+        page.add_number(&names::BACKUP_TIME, &[], good_s);
+        page.add_integer(&names::BACKUP_FAILURES, &[], results.failures);
     }
 
     fn lock(&self) -> MutexGuard<'_, BackupResults> {
@@ -116,19 +116,19 @@ impl Backups {
     }
 
     /// Directory, interval and number of automatic backups.
-    pub fn plan(&self) -> Option<&settings::Backups> {
+    pub fn schedule(&self) -> Option<&settings::Backups> {
         self.plan.as_ref()
     }
 
     /// Returns whether `given` is the backup token from the settings, and that token is long enough to be safe from
     /// guessing.
-    pub fn accepts(&self, given: &str) -> bool {
+    pub fn is_valid_token(&self, given: &str) -> bool {
         let mut tokens = self.token.iter().flat_map(settings::Secret::forms);
         tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && constant_time_eq(token, given))
     }
 
     /// True if this node has applied every write that was acknowledged before the call.
-    pub async fn is_current(&self) -> bool {
+    pub async fn is_node_up_to_date(&self) -> bool {
         self.log
             .consensus()
             .read_index(clock::now() + READ_BARRIER_TIMEOUT)
@@ -146,7 +146,7 @@ impl Backups {
     /// # Errors
     /// A table of this node is damaged.
     pub fn check_tables(&self) -> engine::error::Result<()> {
-        match self.state.verifier().verdict().state.first() {
+        match self.state.verifier().latest_report().state.first() {
             Some(damage) => Err(engine::error::Error::Unavailable(format!(
                 "this node cannot create a backup because a file is corrupt ({damage}): see `rnacos cluster status`"
             ))),
@@ -171,7 +171,7 @@ impl Backups {
                 is_current,
                 with_users: scope.users,
                 with_secrets: match scope.has_secrets() {
-                    true if !Feature::SecretRotation.is_enabled_at(feature_level) => None,
+                    true if !Feature::SecretRotation.is_enabled_at_level(feature_level) => None,
                     with_secrets => Some(with_secrets),
                 },
             };

@@ -22,12 +22,12 @@ use self::admission::Admission;
 use self::busiest::ClientRequestStats;
 use self::expensive::ExpensiveReadLimiter;
 use self::limits::Limits;
-use self::processes::Process;
+use self::processes::ClientProcess;
 use self::recent_disconnects::RecentDisconnects;
 use super::base::bugs;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use super::metrics::Metrics;
 pub use super::peer_queries::ClientMetricsRequest;
 use super::peer_queries::{PeerQuerier, PeerQuery};
@@ -77,20 +77,20 @@ impl ConnectedClient {
 
 /// A node to which clients are redirected: its address and HTTP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Destination {
+pub struct RedirectTarget {
     /// The address. Clients only follow the redirect if it is in their own server list.
     pub ip: String,
     /// The main (HTTP) port of the node.
     pub port: u16,
 }
 
-impl Destination {
+impl RedirectTarget {
     /// Parses `ip:port`.
-    fn parse(text: &str) -> Option<Destination> {
+    fn parse(text: &str) -> Option<RedirectTarget> {
         let (ip, port) = text.rsplit_once(':')?;
         let ip = ip.trim_start_matches('[').trim_end_matches(']');
         let ip: IpAddr = ip.parse().ok()?;
-        Some(Destination {
+        Some(RedirectTarget {
             ip: ip.to_string(),
             port: port.parse().ok()?,
         })
@@ -114,10 +114,10 @@ pub trait ClientConnections: Debug + Send + Sync {
     fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
 
     /// Asks a client to connect to another node. Returns false if there is no client with this ID.
-    fn move_one(&self, id: &str, to: Option<&Destination>) -> bool;
+    fn move_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool;
 
     /// Asks all clients beyond the first `keep` to connect to another node, a few at a time. Returns their number.
-    fn move_all_but(&self, keep: usize, to: Option<&Destination>) -> usize;
+    fn move_all_but(&self, keep: usize, to: Option<&RedirectTarget>) -> usize;
 }
 
 /// The clients of this node, and queries for the clients of its peers.
@@ -147,7 +147,7 @@ pub struct Clients {
 
 impl Clients {
     /// Creates the service with no clients.
-    pub fn new(shared: &Shared) -> Clients {
+    pub fn new(shared: &SharedDependencies) -> Clients {
         let (busiest, counts) = (
             Arc::new(ClientRequestStats::new(shared.node.started)),
             Arc::default(),
@@ -191,7 +191,7 @@ impl Clients {
     }
 
     /// Up to `most` clients of this node whose address, application, version or ID contains `part`, sorted by address.
-    pub(super) fn matching(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
+    pub(super) fn find_matching(&self, part: &str, most: usize) -> Vec<ConnectedClient> {
         let mut found = self.list();
         found.retain(|client| client.matches(part));
         found.sort_by(|one, other| (&one.client_ip, &one.id).cmp(&(&other.client_ip, &other.id)));
@@ -202,21 +202,23 @@ impl Clients {
     /// Clients of all nodes whose address, application, version or ID contains `part`, each with its node ID. At most
     /// 1,000 per node. Also returns the nodes that did not respond.
     pub async fn cluster_clients(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
-        self.with_others(self.matching(part, LISTED_MAX), part, LISTED_MAX)
+        self.merge_peer_clients(self.find_matching(part, LISTED_MAX), part, LISTED_MAX)
             .await
     }
 
     /// Client processes on all nodes with a connection that matches `part`, sorted by address. Also returns the nodes
     /// that did not respond.
-    pub async fn processes(&self, part: &str) -> (Vec<Process>, Vec<u64>) {
-        let (clients, silent) = self.with_others(self.list(), "", PROCESS_LIST_CLIENTS_MAX).await;
+    pub async fn processes(&self, part: &str) -> (Vec<ClientProcess>, Vec<u64>) {
+        let (clients, silent) = self
+            .merge_peer_clients(self.list(), "", PROCESS_LIST_CLIENTS_MAX)
+            .await;
         let mut found = processes::group_for_listing(clients);
         found.retain(|process| process.connections.iter().any(|(_, client)| client.matches(part)));
         (found, silent)
     }
 
     /// Adds the clients of the other nodes to those of this one.
-    async fn with_others(
+    async fn merge_peer_clients(
         &self,
         own: Vec<ConnectedClient>,
         part: &str,
@@ -249,7 +251,7 @@ impl Clients {
             return BTreeMap::new();
         };
         let mut found = clients.metrics(asked).await;
-        bugs::client_metrics(&mut found);
+        bugs::inject_client_metrics_bug(&mut found);
         found
     }
 
@@ -272,7 +274,7 @@ impl Clients {
     /// # Errors
     /// There is no client with this ID, or `to` is not an address.
     pub fn move_one(&self, id: &str, to: Option<&str>) -> Result<()> {
-        let to = destination(to)?;
+        let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
         match clients.is_some_and(|clients| clients.move_one(id, to.as_ref())) {
             true => Ok(()),
@@ -285,7 +287,7 @@ impl Clients {
     /// # Errors
     /// `to` is not an address.
     pub fn move_all_but(&self, keep: usize, to: Option<&str>) -> Result<usize> {
-        let to = destination(to)?;
+        let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
         Ok(clients.map_or(0, |clients| clients.move_all_but(keep, to.as_ref())))
     }
@@ -293,14 +295,14 @@ impl Clients {
 
 /// True for an `ip:port` that clients can be redirected to.
 pub(super) fn is_address(text: &str) -> bool {
-    Destination::parse(text).is_some()
+    RedirectTarget::parse(text).is_some()
 }
 
-fn destination(text: Option<&str>) -> Result<Option<Destination>> {
+fn parse_redirect_target(text: Option<&str>) -> Result<Option<RedirectTarget>> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };
-    let destination = Destination::parse(text);
+    let destination = RedirectTarget::parse(text);
     destination
         .map(Some)
         .ok_or_else(|| Error::Invalid(format!("invalid redirectAddress {text:?}: expected ip:port")))
@@ -312,7 +314,7 @@ mod tests {
 
     #[test]
     fn destination_requires_address_and_port() {
-        let parse = |text| Destination::parse(text).map(|to| (to.ip, to.port));
+        let parse = |text| RedirectTarget::parse(text).map(|to| (to.ip, to.port));
         assert_eq!(parse("10.0.0.1:8848"), Some(("10.0.0.1".to_owned(), 8848)));
         assert_eq!(parse("[::1]:1"), Some(("::1".to_owned(), 1)));
         for wrong in ["10.0.0.1", "host:8848", ":1", "10.0.0.1:99999", ""] {

@@ -23,7 +23,7 @@ use self::trends::Trends;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::base::readiness::Readiness;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use super::clients::Clients;
 use super::metrics::Metrics;
 use super::peer_queries::PeerQuerier;
@@ -55,7 +55,12 @@ pub struct Cluster {
 
 impl Cluster {
     /// Creates the cluster service.
-    pub fn new(shared: &Shared, clients: Arc<Clients>, notices: Notices, server_list: ServerList) -> Cluster {
+    pub fn new(
+        shared: &SharedDependencies,
+        clients: Arc<Clients>,
+        notices: Notices,
+        server_list: ServerList,
+    ) -> Cluster {
         Cluster {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),

@@ -20,22 +20,22 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use self::history::Histories;
-pub use self::listeners::Listeners;
-use self::request::invalid;
-pub use self::request::{Name, NewConfig, NewGray};
+pub use self::listeners::ConfigListenerReports;
+use self::request::to_request_error;
+pub use self::request::{NewConfig, NewGray, RawConfigName};
 use super::base::caller::Caller;
-use super::base::freshness::Freshness;
+use super::base::freshness::ReadIndexBatcher;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::unreadable;
-use super::base::shared::Shared;
+use super::base::outcome::table_read_error;
+use super::base::shared::SharedDependencies;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::namespace::quota::Quotas;
 use super::release::{Publication, Release, Releases};
 use domain::access::VisibilityFilter;
 use domain::config::{
-    Authorship, Client, ConfigId, Entry, EntryWithAuthor, Expectation, Gray, GrayVersions, Publish, Query,
-    Removal, RuleKind, SelectedVersion, VersionSelector,
+    Authorship, Client, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, Publish, PublishPrecondition,
+    Query, Removal, RuleKind, SelectedVersion, VersionSelector,
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
@@ -47,9 +47,9 @@ use engine::settings;
 use engine::shutdown::Shutdown;
 
 /// Maximum length of `src_user` and the list of beta addresses, in characters.
-const SHORT_TEXT_MAX: usize = 1_024;
+const SHORT_FIELD_LENGTH_MAX: usize = 1_024;
 /// Maximum length of the message of a change, in characters.
-const MESSAGE_MAX: usize = 1_024;
+const CHANGE_MESSAGE_LENGTH_MAX: usize = 1_024;
 
 /// The version of a config that is served to a client.
 #[derive(Clone, Debug)]
@@ -94,7 +94,7 @@ pub struct Configs {
     /// The version history of the configs.
     pub history: Histories,
     /// Listener queries for operators.
-    pub listeners: Listeners,
+    pub listeners: ConfigListenerReports,
     /// Commits every change.
     pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
@@ -104,7 +104,7 @@ pub struct Configs {
     namespaces: Namespaces,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,
-    freshness: Freshness,
+    freshness: ReadIndexBatcher,
     metrics: Arc<Metrics>,
     /// Ends waiting requests at shutdown.
     stopping: Shutdown,
@@ -114,7 +114,7 @@ pub struct Configs {
 impl Configs {
     /// Creates the config service. `push` must be notified of state changes.
     pub fn new(
-        shared: &Shared,
+        shared: &SharedDependencies,
         push: Arc<ConfigPush>,
         releases: Arc<Releases>,
         settings: settings::Config,
@@ -123,7 +123,7 @@ impl Configs {
             history: Histories {
                 state: Arc::clone(&shared.state),
             },
-            listeners: Listeners {
+            listeners: ConfigListenerReports {
                 state: Arc::clone(&shared.state),
                 push: Arc::clone(&push),
                 others: shared.others.clone(),
@@ -133,7 +133,7 @@ impl Configs {
             state: Arc::clone(&shared.state),
             namespaces: Namespaces::new(shared),
             push,
-            freshness: Freshness::default(),
+            freshness: ReadIndexBatcher::default(),
             quotas: Quotas::new(shared),
             metrics: Arc::clone(&shared.metrics),
             stopping: shared.stopping.clone(),
@@ -159,14 +159,14 @@ impl Configs {
     ///
     /// # Errors
     /// The request is invalid; nothing was done.
-    pub fn prepare(&self, mut new: NewConfig<'_>, caller: &Caller) -> Result<Publication> {
+    pub fn prepare_publish(&self, mut new: NewConfig<'_>, caller: &Caller) -> Result<Publication> {
         let key = self.validated_key(&new)?;
-        bugs::publish(&mut new);
-        Ok(self.publication(key, new, caller))
+        bugs::inject_publish_bug(&mut new);
+        Ok(self.build_publication(key, new, caller))
     }
 
-    fn publication(&self, key: ConfigKey, new: NewConfig<'_>, caller: &Caller) -> Publication {
-        let variant = new.variant();
+    fn build_publication(&self, key: ConfigKey, new: NewConfig<'_>, caller: &Caller) -> Publication {
+        let variant = new.version_selector();
         let NewConfig {
             name: _,
             content,
@@ -188,7 +188,7 @@ impl Configs {
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
         // Nodes that run earlier versions do not distinguish an empty string from a missing one.
-        let keeps_empty = self.state.has(Feature::FullAttributes);
+        let keeps_empty = self.state.has_feature(Feature::FullAttributes);
         let given = |text: Option<&str>| {
             let text = text.filter(|text| keeps_empty || !text.is_empty());
             text.map(str::to_owned)
@@ -213,8 +213,8 @@ impl Configs {
             schema: given(schema),
             encrypted_data_key: owned(encrypted_data_key),
             expectation: match cas_md5.map(str::trim) {
-                Some(text) if !text.is_empty() => expectation(text),
-                _ => Expectation::None,
+                Some(text) if !text.is_empty() => cas_precondition(text),
+                _ => PublishPrecondition::None,
             },
             variant,
             earlier: Vec::new(),
@@ -235,23 +235,26 @@ impl Configs {
         let name = new.name;
         name.check_characters()?;
         if name.data_id.is_none() || name.group.is_none() {
-            return Err(name.key().err().unwrap_or(Error::missing("dataId")));
+            return Err(name.key().err().unwrap_or(Error::missing_parameter("dataId")));
         }
-        let content = new.content.as_deref().ok_or(Error::missing("content"))?;
+        let content = new
+            .content
+            .as_deref()
+            .ok_or(Error::missing_parameter("content"))?;
         let key = name.key()?;
         self.check_names(&key, new.gray)?;
-        validate::content(content).map_err(invalid)?;
+        validate::content(content).map_err(to_request_error)?;
         if content.len() > self.settings.content_bytes_max {
-            return Err(invalid(ValidationError::ContentTooLong {
+            return Err(to_request_error(ValidationError::ContentTooLong {
                 max: self.settings.content_bytes_max,
             }));
         }
-        new.tag.map_or(Ok(()), validate::tag).map_err(invalid)?;
+        new.tag.map_or(Ok(()), validate::tag).map_err(to_request_error)?;
         new.check_attributes()?;
-        self.check_level(new.gray)?;
-        check_length("src_user", new.source_user, SHORT_TEXT_MAX)?;
-        check_length("betaIps", new.beta_ips, SHORT_TEXT_MAX)?;
-        check_length("message", new.message, MESSAGE_MAX)?;
+        self.check_gray_feature_level(new.gray)?;
+        check_length("src_user", new.source_user, SHORT_FIELD_LENGTH_MAX)?;
+        check_length("betaIps", new.beta_ips, SHORT_FIELD_LENGTH_MAX)?;
+        check_length("message", new.message, CHANGE_MESSAGE_LENGTH_MAX)?;
         Ok(key)
     }
 
@@ -259,8 +262,8 @@ impl Configs {
     /// modified concurrently.
     ///
     /// # Errors
-    /// As [`Configs::prepare`].
-    pub fn with_description(
+    /// As [`Configs::prepare_publish`].
+    pub fn prepare_metadata_update(
         &self,
         known: &EntryWithAuthor,
         description: Option<&str>,
@@ -269,14 +272,15 @@ impl Configs {
     ) -> Result<Publication> {
         let entry = &known.entry;
         let content = String::from_utf8_lossy(&entry.content);
-        let known = NewConfig::copy(Name::of(&entry.key), content, &entry.attributes);
+        let known =
+            NewConfig::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
         let new = NewConfig {
             cas_md5: Some(entry.md5_hex.as_str()),
             description: description.or(known.description),
             config_tags: tags.map(Cow::Borrowed).or(known.config_tags),
             ..known
         };
-        self.prepare(new, caller)
+        self.prepare_publish(new, caller)
     }
 
     /// Rejects names that are not allowed for new configs and gray versions. Existing ones with such names can still be
@@ -285,15 +289,17 @@ impl Configs {
         if let Err(refusal) = reserved_names::check(key)
             && self.state.get(key).is_none()
         {
-            return Err(invalid(refusal));
+            return Err(to_request_error(refusal));
         }
         // Consoles derive the names of `label` gray versions from their rules, which may contain spaces.
         let may_have_blanks =
             |gray: &NewGray<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
         let gray = gray.filter(|gray| !may_have_blanks(gray));
-        let checked = gray.map_or(Ok(()), |gray| reserved_names::check_gray(gray.name));
+        let checked = gray.map_or(Ok(()), |gray| reserved_names::check_gray_name(gray.name));
         match (gray, checked) {
-            (Some(gray), Err(refusal)) if self.state.gray(key, gray.name).is_none() => Err(invalid(refusal)),
+            (Some(gray), Err(refusal)) if self.state.gray_version(key, gray.name).is_none() => {
+                Err(to_request_error(refusal))
+            }
             _ => Ok(()),
         }
     }
@@ -304,11 +310,11 @@ impl Configs {
     /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
     /// changed.
     pub fn check_addresses(&self, key: &ConfigKey, gray: NewGray<'_>) -> Result<()> {
-        let VersionSelector::Gray { name, rule } = gray.variant() else {
+        let VersionSelector::Gray { name, rule } = gray.version_selector() else {
             return Ok(());
         };
         let is_known = || {
-            let known = self.state.gray(key, &name);
+            let known = self.state.gray_version(key, &name);
             known.is_some_and(|known| known.rule.expression == rule.expression)
         };
         match rule.first_invalid_address() {
@@ -320,7 +326,7 @@ impl Configs {
     }
 
     /// Rejects label-based gray versions until all nodes support them.
-    fn check_level(&self, gray: Option<NewGray<'_>>) -> Result<()> {
+    fn check_gray_feature_level(&self, gray: Option<NewGray<'_>>) -> Result<()> {
         let needed = match gray.map(|gray| RuleKind::from_name(gray.kind)) {
             Some(RuleKind::Label) => Feature::LabelGrayReleases.level(),
             Some(RuleKind::LabelTerms) => Feature::LabelTerms.level(),
@@ -342,7 +348,7 @@ impl Configs {
     pub async fn publish(&self, publication: Publication, caller: &Caller) -> Result<Option<String>> {
         Ok(self
             .releases
-            .make(caller, publication.into())
+            .execute(caller, publication.into())
             .await?
             .warnings
             .pop())
@@ -353,10 +359,10 @@ impl Configs {
         match tag.filter(|tag| !tag.trim().is_empty()) {
             Some(tag) => {
                 let variant = VersionSelector::tag(tag);
-                let gray = self.state.gray(key, variant.gray_name())?;
+                let gray = self.state.gray_version(key, variant.gray_name())?;
                 Some(ServedVersion::Tag(gray, tag.to_owned()))
             }
-            None => Some(match self.state.select(key, client)? {
+            None => Some(match self.state.select_config_version(key, client)? {
                 SelectedVersion::Formal(entry) => ServedVersion::Formal(entry),
                 SelectedVersion::Gray(gray) => ServedVersion::Matched(gray),
             }),
@@ -368,13 +374,13 @@ impl Configs {
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn remove(&self, mut key: ConfigKey, variant: VersionSelector, caller: &Caller) -> Result<()> {
-        bugs::removal(&mut key);
-        let removal = self.removal(key, &variant, caller);
-        self.releases.make(caller, removal.into()).await.map(drop)
+        bugs::inject_removal_bug(&mut key);
+        let removal = self.removal_step(key, &variant, caller);
+        self.releases.execute(caller, removal.into()).await.map(drop)
     }
 
     /// Builds the release step that removes a config or one of its gray versions.
-    pub fn removal(&self, key: ConfigKey, variant: &VersionSelector, caller: &Caller) -> Removal {
+    pub fn removal_step(&self, key: ConfigKey, variant: &VersionSelector, caller: &Caller) -> Removal {
         Removal {
             key,
             variant: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
@@ -384,7 +390,7 @@ impl Configs {
 
     /// Keys of the configs with these IDs.
     pub fn keys_by_id(&self, ids: &[ConfigId]) -> Vec<ConfigKey> {
-        let entries = ids.iter().filter_map(|id| self.state.by_id(*id));
+        let entries = ids.iter().filter_map(|id| self.state.config_by_id(*id));
         entries.map(|entry| entry.key.clone()).collect()
     }
 
@@ -398,27 +404,28 @@ impl Configs {
                 "at most {REMOVE_BATCH_MAX} configs can be deleted per request"
             )));
         }
-        let found = ids.iter().filter_map(|id| self.state.by_id(*id));
+        let found = ids.iter().filter_map(|id| self.state.config_by_id(*id));
         let chosen = found.map(|entry| {
             (
-                self.removal(entry.key.clone(), &VersionSelector::Formal, caller),
+                self.removal_step(entry.key.clone(), &VersionSelector::Formal, caller),
                 entry.id,
             )
         });
         self.releases
-            .make(caller, Release::of_listed(chosen))
+            .execute(caller, Release::from_selected_removals(chosen))
             .await
             .map(drop)
     }
 
     /// All gray versions of a config, in the order in which they are matched.
     pub fn gray_versions(&self, key: &ConfigKey) -> GrayVersions {
-        self.state.grays(key)
+        self.state.gray_versions(key)
     }
 
     /// The beta version of a config.
     pub fn beta(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
-        self.state.gray(key, VersionSelector::beta("").gray_name())
+        self.state
+            .gray_version(key, VersionSelector::beta("").gray_name())
     }
 
     /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan every config
@@ -446,7 +453,7 @@ impl Configs {
     /// # Errors
     /// The tables cannot be read.
     pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
-        self.state.detail(key).map_err(unreadable)
+        self.state.config_with_author(key).map_err(table_read_error)
     }
 
     fn authorship(&self, caller: &Caller) -> Authorship {
@@ -463,7 +470,7 @@ impl Configs {
 fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()> {
     match text {
         Some(text) if text.len() > max && text.chars().count() > max => {
-            Err(invalid(ValidationError::TextTooLong { name, max }))
+            Err(to_request_error(ValidationError::TextTooLong { name, max }))
         }
         _ => Ok(()),
     }
@@ -472,8 +479,8 @@ fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()
 /// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not exist; Dubbo
 /// sends `0` for that purpose. The condition is expressed as an MD5 that no known content has, and is checked when the
 /// command is applied, so only one of two such publishes succeeds.
-fn expectation(cas_md5: &str) -> Expectation {
-    Expectation::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
+fn cas_precondition(cas_md5: &str) -> PublishPrecondition {
+    PublishPrecondition::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
 }
 
 #[cfg(test)]
@@ -484,11 +491,15 @@ mod tests {
     fn invalid_cas_md5_matches_no_content() {
         let md5 = "0123456789abcdef0123456789ABCDEF";
         assert_eq!(
-            expectation(md5),
-            Expectation::Md5(Md5::from_hex(md5).expect("an md5"))
+            cas_precondition(md5),
+            PublishPrecondition::Md5(Md5::from_hex(md5).expect("an md5"))
         );
         for other in ["0", "x", "null", &md5[1..]] {
-            assert_eq!(expectation(other), Expectation::Md5(Md5([0; 16])), "{other}");
+            assert_eq!(
+                cas_precondition(other),
+                PublishPrecondition::Md5(Md5([0; 16])),
+                "{other}"
+            );
         }
     }
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::clients::ConnectedClient;
-use super::clients::processes::{Process, processes};
+use super::clients::processes::{ClientProcess, group_into_processes};
 use super::naming::subscribers::Subscriber;
 use super::peer_queries::{DependencyQuery, PeerQuery};
 use super::services::Services;
@@ -35,21 +35,21 @@ const LISTED_MAX: usize = 200;
 const ADDRESSES_MAX: usize = 5;
 
 /// A name as sent between nodes: namespace, group, and name of the service or config.
-type Name = (String, String, String);
+type QualifiedName = (String, String, String);
 
 /// A client of a node, and the services and configs that it uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ClientDependencies {
     client: ConnectedClient,
     /// Services that the client subscribes to.
-    services: Vec<Name>,
+    services: Vec<QualifiedName>,
     /// Configs that the client listens to.
-    configs: Vec<Name>,
+    configs: Vec<QualifiedName>,
 }
 
 /// Processes of an application that call a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Callers {
+pub struct CallerGroup {
     /// The services that these processes provide, which identify them to operators.
     pub services: BTreeSet<ServiceKey>,
     /// Name of the application; may be empty.
@@ -70,7 +70,7 @@ pub struct ServiceDependencies {
     /// Number of clients that subscribe to the service, on all nodes.
     pub caller_count: usize,
     /// The analysed callers, grouped by application, largest group first.
-    pub callers: Vec<Callers>,
+    pub callers: Vec<CallerGroup>,
     /// Services that the instances call, with their instance counts.
     pub called: Vec<(ServiceKey, ServiceCounts)>,
     /// Configs that the instances read.
@@ -138,23 +138,27 @@ impl Services {
             let node = nodes.get(&one.client.id).copied().unwrap_or(here);
             (node, one.client.clone())
         });
-        let processes = processes(clients.collect());
+        let processes = group_into_processes(clients.collect());
         let mut found = ServiceDependencies {
             caller_count: callers.count,
-            callers: self.by_application(&callers.first, &processes, &used),
+            callers: self.group_callers(&callers.first, &processes, &used),
             silent,
             ..ServiceDependencies::default()
         };
         self.add_provider_dependencies(&mut found, &own, &processes, &used);
         found
             .called
-            .retain(|(service, _)| naming.shows(&Resource::service(service)));
-        found.configs.retain(|key| config.shows(&Resource::config(key)));
+            .retain(|(service, _)| naming.is_visible(&Resource::service(service)));
+        found
+            .configs
+            .retain(|key| config.is_visible(&Resource::config(key)));
         for callers in &mut found.callers {
             callers
                 .services
-                .retain(|one| naming.shows(&Resource::service(one)));
-            callers.configs.retain(|key| config.shows(&Resource::config(key)));
+                .retain(|one| naming.is_visible(&Resource::service(one)));
+            callers
+                .configs
+                .retain(|key| config.is_visible(&Resource::config(key)));
         }
         found
     }
@@ -166,7 +170,7 @@ impl Services {
                 match publisher {
                     Publisher::Connection(id) => own.connections.insert(id.to_string()),
                     Publisher::Beats | Publisher::Persistent => {
-                        own.addresses.insert(address::canonical(&endpoint.ip))
+                        own.addresses.insert(address::canonical_host(&endpoint.ip))
                     }
                 };
             }
@@ -185,9 +189,14 @@ impl Services {
                 .into_iter()
                 .map(|client| client.client_ip),
         );
-        addresses.extend(wanted.connections.iter().filter_map(|id| address_in(id)));
+        addresses.extend(
+            wanted
+                .connections
+                .iter()
+                .filter_map(|id| address_from_connection_id(id)),
+        );
         let is_wanted = |ip: &str| {
-            addresses.contains(ip) || (ip.contains(':') && addresses.contains(&address::canonical(ip)))
+            addresses.contains(ip) || (ip.contains(':') && addresses.contains(&address::canonical_host(ip)))
         };
         let clients = self.clients.filtered(&|_, ip| is_wanted(ip));
         let watched = self.configs.push.watches_by_address(is_wanted);
@@ -196,7 +205,7 @@ impl Services {
             configs.entry(watcher.id().to_owned()).or_default().extend(keys);
         }
         let mut bytes = 0;
-        let mut fits = |name: &Name| {
+        let mut fits = |name: &QualifiedName| {
             bytes += 20 + name.0.len() + name.1.len() + name.2.len();
             bytes <= RESPONSE_BYTES_MAX
         };
@@ -208,11 +217,11 @@ impl Services {
                     .naming
                     .subscribers
                     .naming_push
-                    .subscribed_by(&client.id)
+                    .subscribed_services(&client.id)
                     .into_iter();
-                let services = services.map(|key| name(key.namespace(), key.group(), key.name()));
+                let services = services.map(|key| qualified_name(key.namespace(), key.group(), key.name()));
                 let configs = configs.remove(&client.id).unwrap_or_default().into_iter();
-                let configs = configs.map(|key| name(key.namespace(), key.group(), key.data_id()));
+                let configs = configs.map(|key| qualified_name(key.namespace(), key.group(), key.data_id()));
                 ClientDependencies {
                     services: services.take_while(&mut fits).collect(),
                     configs: configs.take_while(&mut fits).collect(),
@@ -223,12 +232,12 @@ impl Services {
     }
 
     /// Groups callers by the services that they provide, their application and their SDK.
-    fn by_application(
+    fn group_callers(
         &self,
         callers: &[Subscriber],
-        processes: &[Process],
+        processes: &[ClientProcess],
         used: &HashMap<String, ClientDependencies>,
-    ) -> Vec<Callers> {
+    ) -> Vec<CallerGroup> {
         let ids: HashSet<&str> = callers.iter().map(|one| &*one.id).collect();
         let mut offered: HashMap<String, BTreeSet<ServiceKey>> = HashMap::new();
         self.naming.registry.scan_all(|registry, service| {
@@ -240,8 +249,8 @@ impl Services {
                 }
             }
         });
-        let process_of = by_connection(processes);
-        let mut all: BTreeMap<_, Callers> = BTreeMap::new();
+        let process_of = index_by_connection_id(processes);
+        let mut all: BTreeMap<_, CallerGroup> = BTreeMap::new();
         for one in callers {
             let services = offered.remove(&one.id).unwrap_or_default();
             let process = process_of.get(&*one.id).and_then(|at| processes.get(*at));
@@ -286,17 +295,17 @@ impl Services {
         &self,
         found: &mut ServiceDependencies,
         own: &ServiceProviders,
-        processes: &[Process],
+        processes: &[ClientProcess],
         used: &HashMap<String, ClientDependencies>,
     ) {
-        let is_connected = |process: &Process| {
+        let is_connected = |process: &ClientProcess| {
             let mut connections = process.connections.iter();
             connections.any(|(_, client)| own.connections.contains(&client.id))
         };
         let mut called = BTreeSet::new();
         found.is_certain = own.addresses.is_empty();
         for process in processes {
-            if !is_connected(process) && !own.addresses.contains(&address::canonical(&process.ip)) {
+            if !is_connected(process) && !own.addresses.contains(&address::canonical_host(&process.ip)) {
                 continue;
             }
             found.is_certain &= process.count == 1;
@@ -321,7 +330,7 @@ impl Services {
     }
 }
 
-fn by_connection(processes: &[Process]) -> HashMap<&str, usize> {
+fn index_by_connection_id(processes: &[ClientProcess]) -> HashMap<&str, usize> {
     let places = processes.iter().enumerate().flat_map(|(at, process)| {
         let connections = process.connections.iter();
         connections.map(move |(_, client)| (&*client.id, at))
@@ -330,18 +339,18 @@ fn by_connection(processes: &[Process]) -> HashMap<&str, usize> {
 }
 
 /// The address in a connection ID: `<epochMillis>_<remoteIp>_<remotePort>`.
-fn address_in(id: &str) -> Option<String> {
+fn address_from_connection_id(id: &str) -> Option<String> {
     id.split('_').nth(1).map(str::to_owned)
 }
 
-fn name(namespace: &str, group: &str, name: &str) -> Name {
+fn qualified_name(namespace: &str, group: &str, name: &str) -> QualifiedName {
     (namespace.to_owned(), group.to_owned(), name.to_owned())
 }
 
-fn service_key((namespace, group, name): &Name) -> ServiceKey {
+fn service_key((namespace, group, name): &QualifiedName) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new(namespace), group, name)
 }
 
-fn config_key((namespace, group, data_id): &Name) -> ConfigKey {
+fn config_key((namespace, group, data_id): &QualifiedName) -> ConfigKey {
     ConfigKey::new(&NamespaceId::new(namespace), group, data_id)
 }

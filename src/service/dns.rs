@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::access::{Access, Area};
+use super::access::{Access, ApiArea};
 use super::base::readiness::Readiness;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use super::naming::ServiceRegistry;
 use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};
@@ -25,7 +25,7 @@ pub struct Dns {
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
     pub(super) counters: Arc<metrics::Dns>,
-    /// The namespaces that are served unless [`Dns::is_closed`].
+    /// The namespaces that are served unless [`Dns::serves_no_namespace`].
     namespaces: Namespaces,
     access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
@@ -49,7 +49,7 @@ pub struct ServiceDnsNames {
 impl Dns {
     /// Creates the resolver for the services in the registry.
     pub fn new(
-        shared: &Shared,
+        shared: &SharedDependencies,
         settings: settings::Dns,
         counters: Arc<metrics::Dns>,
         access: Arc<Access>,
@@ -65,25 +65,26 @@ impl Dns {
             readiness: Arc::clone(&shared.readiness),
             stopping: shared.stopping.clone(),
         };
-        dns.with_names(|_| ());
+        dns.with_name_index(|_| ());
         dns
     }
 
     /// True while no namespace is served. DNS has no authentication, so by default it must not expose data that
     /// requires a login.
-    pub fn is_closed(&self) -> bool {
-        self.settings.namespaces.is_none() && self.access.requires_auth(Area::Applications)
+    pub fn serves_no_namespace(&self) -> bool {
+        self.settings.namespaces.is_none() && self.access.requires_auth(ApiArea::Applications)
     }
 
     /// Resolves a name, which must be in lower case and without the suffix.
     pub fn look_up(&self, name: &str) -> Lookup {
-        if self.is_closed() {
+        if self.serves_no_namespace() {
             return Lookup::Closed;
         }
         // Checked before and after: the registry may become complete in between, or be reset.
-        let was_complete = self.is_complete();
-        let entry = self.with_names(|registry| registry.dns_entry(name));
-        let is_certain = (was_complete && self.is_complete()) || self.can_serve_during_startup(&entry);
+        let was_complete = self.is_registry_complete();
+        let entry = self.with_name_index(|registry| registry.dns_entry(name));
+        let is_certain =
+            (was_complete && self.is_registry_complete()) || self.can_serve_during_startup(&entry);
         // A node that is shutting down closes its client connections, and loses their instances.
         if self.stopping.has_begun() || (!is_certain && !self.readiness.has_caught_up()) {
             return Lookup::Absent;
@@ -96,7 +97,7 @@ impl Dns {
     }
 
     /// True if this node knows all services. Only then may it report that a name does not exist.
-    fn is_complete(&self) -> bool {
+    fn is_registry_complete(&self) -> bool {
         self.readiness.is_current() && self.registry.discovery.readiness() == discovery::Readiness::Ready
     }
 
@@ -105,16 +106,16 @@ impl Dns {
         match entry {
             _ if self.readiness.is_loading() => false,
             DnsEntry::Service(service) | DnsEntry::Ports(service) => {
-                self.registry.is_ready_for(&service.key).is_ok()
+                self.registry.check_service_readable(&service.key).is_ok()
             }
-            DnsEntry::Above => self.registry.is_ready().is_ok(),
+            DnsEntry::Above => self.registry.check_readable().is_ok(),
             DnsEntry::Missing => false,
         }
     }
 
     /// Returns the DNS names of a service.
     pub fn dns_names(&self, service: &ServiceKey) -> ServiceDnsNames {
-        if self.is_closed() {
+        if self.serves_no_namespace() {
             return ServiceDnsNames {
                 name: Err(DnsNameError::Namespace),
                 full_name: None,
@@ -123,12 +124,12 @@ impl Dns {
             };
         }
         let suffix = &self.settings.suffix;
-        self.with_names(|registry| {
+        self.with_name_index(|registry| {
             let (length_max, qualified) = (self.prefix_length_max(), |name| format!("{name}.{suffix}"));
             ServiceDnsNames {
                 name: registry.dns_name(service, length_max).map(qualified),
                 full_name: registry.dns_full_name(service, length_max).map(qualified),
-                shadowed_by: registry.dns_shadowed_by(service).cloned(),
+                shadowed_by: registry.dns_shadowing_service(service).cloned(),
                 rivals: registry
                     .dns_case_conflicts(service)
                     .take(CASE_CONFLICTS_MAX)
@@ -139,9 +140,10 @@ impl Dns {
     }
 
     /// True if a service has no name although its namespace is served.
-    pub fn is_unreachable(&self, service: &ServiceKey) -> bool {
-        let name = self.with_names(|registry| registry.dns_name(service, self.prefix_length_max()));
-        !self.is_closed() && !matches!(name, Ok(_) | Err(DnsNameError::Namespace | DnsNameError::Unknown))
+    pub fn has_no_dns_name(&self, service: &ServiceKey) -> bool {
+        let name = self.with_name_index(|registry| registry.dns_name(service, self.prefix_length_max()));
+        !self.serves_no_namespace()
+            && !matches!(name, Ok(_) | Err(DnsNameError::Namespace | DnsNameError::Unknown))
     }
 
     /// Maximum length of a name without the suffix and its dot.
@@ -152,7 +154,7 @@ impl Dns {
     /// Describes the DNS address of this node and what it serves, for operators.
     pub fn summary(&self) -> String {
         let settings::Dns { address, suffix, .. } = &self.settings;
-        let served = match self.is_closed() {
+        let served = match self.serves_no_namespace() {
             true => "no namespace, because client authentication is required: list the namespaces in \
                  RNACOS_DNS_NAMESPACES"
                 .to_owned(),
@@ -162,7 +164,7 @@ impl Dns {
     }
 
     /// Builds the name index if needed: the registry has none at startup or after a reset.
-    fn with_names<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
+    fn with_name_index<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
         self.registry.discovery.update(|registry, _| {
             registry.enable_dns_names(&self.namespaces);
             read(registry)

@@ -24,7 +24,6 @@ mod configs;
 mod copying;
 mod error;
 pub mod finish;
-mod follower;
 mod gray_versions;
 mod heartbeats;
 mod instance_counts;
@@ -49,27 +48,28 @@ mod sync_base;
 mod sync_loop;
 mod sync_state;
 mod watch;
+mod worker;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-pub use self::follower::FollowerParts;
 pub use self::leader::run;
 use self::pending::LocalChanges;
 pub use self::preview::{PlannedWrite, Preview};
-pub use self::report::{PendingRemovals, Report};
-pub use self::site::Site;
-pub(in crate::service) use self::site::is_cluster;
+pub use self::report::{PendingRemovals, SyncReport};
+pub use self::site::SiteInfo;
+pub(in crate::service) use self::site::is_same_cluster;
 pub use self::start::SyncOptions;
+pub use self::worker::SyncDependencies;
 use super::base::failure_log::FailureLog;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::outcome::{unexpected, unreadable};
-use super::base::shared::Shared;
+use super::base::outcome::{table_read_error, unexpected_outcome_error};
+use super::base::shared::SharedDependencies;
 use crate::service::base::caller::Caller;
-use domain::follow::{FollowRejection, SyncEdit, SyncKey, SyncRecord};
 pub use domain::follow::{Side, SyncPhase, SyncTask};
+use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -77,14 +77,14 @@ use engine::metrics::{Page, names};
 
 /// The sync task and its progress.
 #[derive(Debug)]
-pub struct Follow {
+pub struct RegistrySync {
     log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Wakes the sync loops.
     changes: Arc<LocalChanges>,
     /// The latest task and report that this node has read, for metrics.
-    seen: Mutex<Option<(SyncTask, Report)>>,
+    seen: Mutex<Option<(SyncTask, SyncReport)>>,
     /// Logs failures to read the task and its sync state.
     task_failures: FailureLog,
     memory_failures: FailureLog,
@@ -98,7 +98,7 @@ pub struct Follow {
     schemars(rename = "SyncStatus")
 )]
 #[serde(rename_all = "camelCase")]
-pub struct Status {
+pub struct SyncStatus {
     /// Address of the remote registry.
     pub url: Box<str>,
     /// User name at the remote registry.
@@ -122,7 +122,7 @@ pub struct Status {
     pub is_stale: bool,
     /// Progress of the sync.
     #[serde(flatten)]
-    pub report: Report,
+    pub report: SyncReport,
     /// Config conflicts that were resolved in favour of one side. The overwritten content is in the history.
     pub lost: Vec<OverwrittenContent>,
     /// Persistent instances that both sides have changed, each with its service.
@@ -147,10 +147,10 @@ pub struct OverwrittenContent {
     pub md5: String,
 }
 
-impl Follow {
+impl RegistrySync {
     /// Creates the sync service.
-    pub fn new(shared: &Shared, changes: Arc<LocalChanges>) -> Follow {
-        Follow {
+    pub fn new(shared: &SharedDependencies, changes: Arc<LocalChanges>) -> RegistrySync {
+        RegistrySync {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
@@ -166,19 +166,19 @@ impl Follow {
     /// # Errors
     /// There is no task; otherwise as for any write.
     pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
-        let is_restored = |(_, report): (SyncTask, Report)| report.kept.restored.is_some();
-        if phase == SyncPhase::Running && self.task()?.is_some_and(is_restored) {
-            self.confirm(caller).await?;
+        let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
+        if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
+            self.confirm_removals(caller).await?;
         }
-        self.edit(SyncEdit::Turn(phase), caller).await
+        self.apply_sync_edit(SyncEdit::Turn(phase), caller).await
     }
 
     /// Confirms the removals that are awaiting operator confirmation.
     ///
     /// # Errors
     /// As [`Follow::set_phase`].
-    pub async fn confirm(&self, caller: &Caller) -> Result<()> {
-        self.edit(SyncEdit::Confirm, caller).await
+    pub async fn confirm_removals(&self, caller: &Caller) -> Result<()> {
+        self.apply_sync_edit(SyncEdit::Confirm, caller).await
     }
 
     /// Clears the list of overwritten contents. They remain in the history.
@@ -190,7 +190,7 @@ impl Follow {
         self.for_each_overwritten(|about, agreed, _| {
             notes.push((about, Some(SyncRecord::for_current_task(agreed, None))));
         })?;
-        self.store_notes(notes).await
+        self.store_sync_records(notes).await
     }
 
     /// The task and its progress; `None` if there is no sync task. Reads the tables, so it must be called where
@@ -198,8 +198,8 @@ impl Follow {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn status(&self) -> Result<Option<Status>> {
-        let Some((task, mut report)) = self.task()? else {
+    pub fn status(&self) -> Result<Option<SyncStatus>> {
+        let Some((task, mut report)) = self.task_and_report()? else {
             return Ok(None);
         };
         let (mut lost, mut instance_conflicts) = (Vec::new(), Vec::new());
@@ -216,7 +216,7 @@ impl Follow {
             SyncKey::Copy(..) | SyncKey::Namespace(_) => {}
         })?;
         let now_ms = clock::wall_ms();
-        Ok(Some(Status {
+        Ok(Some(SyncStatus {
             url: task.public_url().into(),
             user: task.user,
             phase: task.phase.as_str(),
@@ -229,7 +229,7 @@ impl Follow {
             decrypts: task.decrypts,
             is_restored: std::mem::take(&mut report.kept).restored.is_some(),
             lag_ms: report.lag_ms(now_ms),
-            is_stale: report.stale(task.is_read_only, now_ms) > 0,
+            is_stale: report.stale_item_count(task.is_read_only, now_ms) > 0,
             report,
             lost,
             instance_conflicts,
@@ -251,42 +251,42 @@ impl Follow {
                 found(about, agreed, md5);
             }
         });
-        read.map_err(unreadable)
+        read.map_err(table_read_error)
     }
 
     /// The task and the newest report.
-    fn task(&self) -> Result<Option<(SyncTask, Report)>> {
-        let found = self.state.sync_task_with_report().map_err(unreadable)?;
-        let found = found.map(|(task, report)| (task, Report::read(&report)));
+    fn task_and_report(&self) -> Result<Option<(SyncTask, SyncReport)>> {
+        let found = self.state.sync_task_with_report().map_err(table_read_error)?;
+        let found = found.map(|(task, report)| (task, SyncReport::from_stored(&report)));
         (*self.cached_task()).clone_from(&found);
         Ok(found)
     }
 
-    async fn edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
+    async fn apply_sync_edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
         match self.log.propose(caller, Command::Follow(Box::new(edit))).await? {
             Outcome::FollowDone => Ok(()),
-            Outcome::FollowRefused(refusal @ FollowRejection::Nothing) => {
+            Outcome::FollowRefused(refusal @ SyncEditRejection::Nothing) => {
                 Err(Error::NotFound(refusal.to_string()))
             }
             Outcome::FollowRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
     /// Stores or deletes any number of sync records.
-    async fn store_notes(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
+    async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
-            self.edit(SyncEdit::Note(part.to_vec()), &Caller::follower())
+            self.apply_sync_edit(SyncEdit::Note(part.to_vec()), &Caller::registry_sync())
                 .await?;
         }
         Ok(())
     }
 
-    fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, Report)>> {
+    fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, SyncReport)>> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn render(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut Page) {
         let seen = self.cached_task().clone();
         let now_ms = clock::wall_ms();
         // Without a running task there is no value, so that no alert is raised.
@@ -300,20 +300,20 @@ impl Follow {
         };
         let is_read_only = seen.as_ref().is_some_and(|(task, _)| task.is_read_only);
         let report = seen.map(|(_, report)| report);
-        page.number(&names::FOLLOW_LAG, &[], lag_s);
+        page.add_number(&names::FOLLOW_LAG, &[], lag_s);
         let report = report.unwrap_or_default();
         let is_halted = report.kept.restored.is_some() || !report.displaced_by.is_empty();
-        let stale = report.stale(is_read_only, now_ms);
-        page.count(&names::FOLLOW_COPIES, &[("side", "here")], report.copies_here);
-        page.count(&names::FOLLOW_COPIES, &[("side", "there")], report.copies_there);
-        page.count(&names::FOLLOW_WAITING, &[], report.removals());
-        page.count(&names::FOLLOW_STALE, &[], stale);
-        page.count(&names::FOLLOW_DIFFERENCES, &[], report.difference_count);
-        page.number(
+        let stale = report.stale_item_count(is_read_only, now_ms);
+        page.add_integer(&names::FOLLOW_COPIES, &[("side", "here")], report.copies_here);
+        page.add_integer(&names::FOLLOW_COPIES, &[("side", "there")], report.copies_there);
+        page.add_integer(&names::FOLLOW_WAITING, &[], report.pending_removal_count());
+        page.add_integer(&names::FOLLOW_STALE, &[], stale);
+        page.add_integer(&names::FOLLOW_DIFFERENCES, &[], report.difference_count);
+        page.add_number(
             &names::FOLLOW_STANDSTILL,
             &[],
             report.standstill_ms as f64 / 1_000.0,
         );
-        page.count(&names::FOLLOW_HALTED, &[], u64::from(is_halted));
+        page.add_integer(&names::FOLLOW_HALTED, &[], u64::from(is_halted));
     }
 }

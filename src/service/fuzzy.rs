@@ -20,15 +20,16 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::base::freshness::Moment;
+use super::base::freshness::ReadPoint;
 use super::config::listen::ConfigStateSource as _;
 use super::services::Services;
 use domain::access::VisibilityFilter;
-use domain::model::Named;
+use domain::model::GroupedKey;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{
-    FuzzyMarks, FuzzyPattern, FuzzyPush, FuzzyWatcher, MATCHES_MAX, Outbox, PushFailureAction, RunningPushes,
+    FuzzyPattern, FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges, MATCHES_MAX, Outbox, PushFailureAction,
+    RunningPushes,
 };
 
 pub use self::watchable::Watchable;
@@ -38,17 +39,17 @@ pub const PATTERNS_MAX: usize = 20;
 /// Maximum number of names in a batch.
 const BATCH_SIZE: usize = 20;
 /// Maximum number of names that are accepted from a client for a pattern. Additional ones are ignored.
-const KNOWN_MAX: usize = 2 * MATCHES_MAX;
+const CLIENT_NAMES_MAX: usize = 2 * MATCHES_MAX;
 /// Maximum number of attempts to search for the matches of a pattern, if concurrent changes keep invalidating the
 /// result.
-const SEARCHES_MAX: usize = 10;
+const SEARCH_ATTEMPTS_MAX: usize = 10;
 /// ReadIndex timeout and backoff, the same as for config watches.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(10);
 const READ_INDEX_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The patterns that a connection watches. Dropping this removes them.
 #[derive(Debug)]
-pub struct FuzzyWatch<K: Named> {
+pub struct FuzzyWatch<K: GroupedKey> {
     push: Arc<FuzzyPush<K>>,
     number: u64,
     watcher: Arc<FuzzyWatcher<K>>,
@@ -78,7 +79,7 @@ struct PatternWatchRequest<K> {
     known: BTreeSet<K>,
     initializing: bool,
     /// A point in time before the request, for the ReadIndex wait.
-    asked: Moment,
+    asked: ReadPoint,
 }
 
 /// All patterns of a connection, and their pending updates.
@@ -152,22 +153,22 @@ impl Services {
         let asked = self.configs.moment();
         let pattern = FuzzyPattern::parse(text)
             .ok_or_else(|| Error::Invalid(format!("invalid groupKeyPattern : {text}")))?;
-        let known = known.take(KNOWN_MAX).filter_map(K::from_group_key);
-        let said = PatternWatchRequest {
+        let known = known.take(CLIENT_NAMES_MAX).filter_map(K::from_group_key);
+        let output = PatternWatchRequest {
             known: known.filter(|key| pattern.matches(key)).collect(),
             pattern,
             initializing,
             asked,
         };
         let text: Arc<str> = text.into();
-        let Some(must_search) = watch.register(&text, &said.pattern, visible) else {
+        let Some(must_search) = watch.register(&text, &output.pattern, visible) else {
             return Ok(PatternWatchResult::TooMany);
         };
         if must_search {
-            self.search::<K>(&text, &said.pattern).await?;
+            self.search_pattern_matches::<K>(&text, &output.pattern).await?;
         }
-        let is_over = watch.push.matched(&text).is_some_and(|(_, over)| over);
-        watch.submit_request(text, said);
+        let is_over = watch.push.matching_names(&text).is_some_and(|(_, over)| over);
+        watch.submit_request(text, output);
         Ok(if is_over {
             PatternWatchResult::Partly
         } else {
@@ -177,14 +178,18 @@ impl Services {
 
     /// Searches for the matches of a pattern on the blocking thread pool, because it may scan every name in the
     /// namespace.
-    async fn search<K: Watchable>(self: &Arc<Self>, text: &str, pattern: &FuzzyPattern) -> Result<()> {
-        let Some(began) = K::push(self).begin_search(text) else {
+    async fn search_pattern_matches<K: Watchable>(
+        self: &Arc<Self>,
+        text: &str,
+        pattern: &FuzzyPattern,
+    ) -> Result<()> {
+        let Some(started) = K::push(self).begin_search(text) else {
             return Ok(());
         };
         let (services, pattern) = (Arc::clone(self), pattern.clone());
         let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
         let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
-        K::push(self).finish_search(text, began, found);
+        K::push(self).finish_search(text, started, found);
         Ok(())
     }
 
@@ -192,7 +197,7 @@ impl Services {
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection.
-    pub async fn notify_fuzzy<K: Watchable>(
+    pub async fn run_fuzzy_notifier<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
         pusher: &impl FuzzyPusher,
@@ -202,16 +207,16 @@ impl Services {
         loop {
             while let Some((subject, _)) = teller.outbox.take() {
                 let exists = |key: &K| K::exists(self, key);
-                match teller.notice(&subject, exists) {
+                match teller.build_notice(&subject, exists) {
                     Some((notice, sent)) => under_way.add((subject, sent), pusher.send_notification(notice)),
-                    None => teller.outbox.drop_sent(&subject),
+                    None => teller.outbox.cancel_sent_push(&subject),
                 }
             }
             let pushes = &self.operation.metrics.grpc.pushes;
             pushes.retried.fetch_add(teller.outbox.take_retries(), Relaxed);
-            let rest_ends = teller.outbox.wakes_at();
+            let rest_ends = teller.outbox.next_deadline();
             tokio::select! {
-                marks = watch.watcher.due() => {
+                marks = watch.watcher.wait_for_changes() => {
                     self.process_updates(watch, &mut teller, marks).await;
                 }
                 ended = under_way.next_completed() => for ((subject, sent), taken) in ended {
@@ -222,7 +227,7 @@ impl Services {
                     }
                 },
                 () = tokio::time::sleep_until(rest_ends.unwrap_or_else(clock::now)), if rest_ends.is_some() => {
-                    teller.outbox.wake(clock::now());
+                    teller.outbox.release_due_retries(clock::now());
                 }
             }
         }
@@ -233,11 +238,11 @@ impl Services {
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
         teller: &mut FuzzyNotifier<K>,
-        marks: FuzzyMarks<K>,
+        marks: FuzzyWatcherChanges<K>,
     ) {
         let news = watch.take_updates();
         teller.patterns.retain(|text, _| news.texts.contains(text));
-        let asked = news.said.iter().map(|(_, said, _)| said.asked);
+        let asked = news.said.iter().map(|(_, output, _)| output.asked);
         teller.asked = asked.chain(teller.asked).max();
         while let Some(asked) = teller.asked
             && K::caught_up(self, asked, clock::now() + READ_INDEX_TIMEOUT)
@@ -246,23 +251,23 @@ impl Services {
         {
             tokio::time::sleep(READ_INDEX_BACKOFF).await;
         }
-        for (text, said, visible) in news.said {
-            if let Some(matched) = self.matched::<K>(&text, &said.pattern).await {
-                teller.begin(text, said, &matched, visible);
+        for (text, output, visible) in news.said {
+            if let Some(matched) = self.matching_keys::<K>(&text, &output.pattern).await {
+                teller.start_diff_sync(text, output, &matched, visible);
             }
         }
         for (text, visible) in news.visible {
             if let Some(pattern) = teller.set_visible(&text, visible)
-                && let Some(matched) = self.matched::<K>(&text, &pattern).await
+                && let Some(matched) = self.matching_keys::<K>(&text, &pattern).await
             {
-                teller.compare(&text, &matched);
+                teller.enqueue_differences(&text, &matched);
             }
         }
         if marks.everything {
             let patterns: Vec<_> = teller.patterns();
             for (text, pattern) in patterns {
-                if let Some(matched) = self.matched::<K>(&text, &pattern).await {
-                    teller.compare(&text, &matched);
+                if let Some(matched) = self.matching_keys::<K>(&text, &pattern).await {
+                    teller.enqueue_differences(&text, &matched);
                 }
             }
         }
@@ -272,26 +277,26 @@ impl Services {
         }
     }
 
-    async fn matched<K: Watchable>(
+    async fn matching_keys<K: Watchable>(
         self: &Arc<Self>,
         text: &str,
         pattern: &FuzzyPattern,
     ) -> Option<BTreeSet<K>> {
-        for _ in 0..SEARCHES_MAX {
-            if let Some((keys, _)) = K::push(self).matched(text) {
+        for _ in 0..SEARCH_ATTEMPTS_MAX {
+            if let Some((keys, _)) = K::push(self).matching_names(text) {
                 return Some(keys);
             }
-            self.search::<K>(text, pattern).await.ok()?;
+            self.search_pattern_matches::<K>(text, pattern).await.ok()?;
         }
-        K::push(self).matched(text).map(|(keys, _)| keys)
+        K::push(self).matching_names(text).map(|(keys, _)| keys)
     }
 }
 
-impl<K: Named> FuzzyWatch<K> {
+impl<K: GroupedKey> FuzzyWatch<K> {
     fn new(push: &Arc<FuzzyPush<K>>) -> FuzzyWatch<K> {
         FuzzyWatch {
             push: Arc::clone(push),
-            number: push.open(),
+            number: push.allocate_client_id(),
             watcher: Arc::default(),
             wanted: Mutex::new(PatternRequests {
                 patterns: BTreeMap::new(),
@@ -318,17 +323,17 @@ impl<K: Named> FuzzyWatch<K> {
         Some(must_search)
     }
 
-    fn submit_request(&self, text: Arc<str>, said: PatternWatchRequest<K>) {
+    fn submit_request(&self, text: Arc<str>, output: PatternWatchRequest<K>) {
         // The watch may have been cancelled in the meantime.
         if let Some(wanted) = self.lock_requests().patterns.get_mut(&text) {
-            wanted.said = Some(said);
+            wanted.said = Some(output);
             self.watcher.wake();
         }
     }
 
     /// Applies changed permissions. `find` returns the names that the client may read for a pattern. Returns whether
     /// any names may be hidden.
-    pub fn review(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
+    pub fn recheck_permissions(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
         let (mut is_changed, mut is_partial) = (false, false);
         for (text, wanted) in &mut self.lock_requests().patterns {
             let visible = find(text);
@@ -366,7 +371,7 @@ impl<K: Named> FuzzyWatch<K> {
             let is_changed = std::mem::take(&mut wanted.is_changed);
             let (text, visible) = (Arc::clone(text), wanted.visible.clone());
             match wanted.said.take() {
-                Some(said) => news.said.push((text, said, visible)),
+                Some(output) => news.said.push((text, output, visible)),
                 None if is_changed => news.visible.push((text, visible)),
                 None => {}
             }
@@ -389,7 +394,7 @@ impl<K> RequestedPattern<K> {
     }
 }
 
-impl<K: Named> Drop for FuzzyWatch<K> {
+impl<K: GroupedKey> Drop for FuzzyWatch<K> {
     fn drop(&mut self) {
         let texts: Vec<_> = self.lock_requests().patterns.keys().cloned().collect();
         for text in texts {
@@ -417,7 +422,7 @@ struct FuzzyNotifier<K> {
     /// Number of synchronisations so far.
     syncs: u64,
     /// Nothing is sent before this node has applied everything that was visible at this point in time.
-    asked: Option<Moment>,
+    asked: Option<ReadPoint>,
 }
 
 #[derive(Debug)]
@@ -428,11 +433,11 @@ struct PatternState<K> {
     /// Names that the client knows, because it has sent them or acknowledged a push.
     keys: BTreeSet<K>,
     /// The synchronisation in progress, if any.
-    sync: Option<Sync<K>>,
+    sync: Option<PatternDiffSync<K>>,
 }
 
 #[derive(Debug)]
-struct Sync<K> {
+struct PatternDiffSync<K> {
     number: u64,
     initializing: bool,
     batches: Vec<Vec<K>>,
@@ -456,8 +461,8 @@ where
     K: Watchable,
 {
     /// True if the client is notified of this name.
-    fn covers(&self, key: &K) -> bool {
-        self.pattern.matches(key) && self.visible.shows(&key.resource())
+    fn is_watched_and_visible(&self, key: &K) -> bool {
+        self.pattern.matches(key) && self.visible.is_visible(&key.resource())
     }
 }
 
@@ -470,35 +475,35 @@ impl<K: Watchable> FuzzyNotifier<K> {
     }
 
     /// Starts sending the diff for a pattern. This replaces an earlier synchronisation of the same pattern.
-    fn begin(
+    fn start_diff_sync(
         &mut self,
         text: Arc<str>,
-        said: PatternWatchRequest<K>,
+        output: PatternWatchRequest<K>,
         matched: &BTreeSet<K>,
         visible: VisibilityFilter,
     ) {
-        let differing = said.known.symmetric_difference(matched);
-        let differing = differing.filter(|key| visible.shows(&key.resource()));
+        let differing = output.known.symmetric_difference(matched);
+        let differing = differing.filter(|key| visible.is_visible(&key.resource()));
         let differing: Vec<_> = differing.cloned().collect();
         self.syncs += 1;
-        let sync = Sync {
+        let sync = PatternDiffSync {
             number: self.syncs,
-            initializing: said.initializing,
+            initializing: output.initializing,
             batches: differing.chunks(BATCH_SIZE).map(<[K]>::to_vec).collect(),
             left: differing.len().div_ceil(BATCH_SIZE),
         };
         for batch in 0..sync.batches.len() {
             let subject = FuzzySubject::Batch(Arc::clone(&text), sync.number, batch);
-            self.outbox.mark(subject, clock::now());
+            self.outbox.mark_pending(subject, clock::now());
         }
         if sync.batches.is_empty() && sync.initializing {
             let finish = FuzzySubject::Finish(Arc::clone(&text), sync.number);
-            self.outbox.mark(finish, clock::now());
+            self.outbox.mark_pending(finish, clock::now());
         }
         let known = PatternState {
-            pattern: said.pattern,
+            pattern: output.pattern,
             visible,
-            keys: said.known,
+            keys: output.known,
             sync: Some(sync),
         };
         self.patterns.insert(text, known);
@@ -512,28 +517,33 @@ impl<K: Watchable> FuzzyNotifier<K> {
     }
 
     /// Sends all differences from what the client knows, because any name may have changed.
-    fn compare(&mut self, text: &str, matched: &BTreeSet<K>) {
+    fn enqueue_differences(&mut self, text: &str, matched: &BTreeSet<K>) {
         let Some(known) = self.patterns.get(text) else {
             return;
         };
         let differing = known.keys.symmetric_difference(matched);
-        for key in differing.filter(|key| known.covers(key)) {
-            self.outbox.mark(FuzzySubject::Change(key.clone()), clock::now());
+        for key in differing.filter(|key| known.is_watched_and_visible(key)) {
+            self.outbox
+                .mark_pending(FuzzySubject::Change(key.clone()), clock::now());
         }
     }
 
     /// Handles the creation or deletion of a name. Nothing is sent if the client already knows the change for every
     /// matching pattern. If a push for the name is in flight, its acknowledgement triggers the comparison.
     fn on_name_change(&mut self, key: &K, exists: bool) {
-        let mut watches = self.patterns.values().filter(|known| known.covers(key));
+        let mut watches = self
+            .patterns
+            .values()
+            .filter(|known| known.is_watched_and_visible(key));
         if watches.any(|known| known.keys.contains(key) != exists) {
-            self.outbox.mark(FuzzySubject::Change(key.clone()), clock::now());
+            self.outbox
+                .mark_pending(FuzzySubject::Change(key.clone()), clock::now());
         }
     }
 
     /// Builds the push for a subject from the current state, with the names that it reports. `None` if the watch has
     /// ended or was replaced, or if the client may no longer read the name.
-    fn notice(
+    fn build_notice(
         &self,
         subject: &FuzzySubject<K>,
         exists: impl Fn(&K) -> bool,
@@ -541,7 +551,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         match subject {
             FuzzySubject::Change(key) => {
                 let mut watches = self.patterns.values();
-                watches.find(|known| known.covers(key))?;
+                watches.find(|known| known.is_watched_and_visible(key))?;
                 let now = exists(key);
                 Some((
                     FuzzyNotice::Change(key.group_key(), now),
@@ -549,10 +559,10 @@ impl<K: Watchable> FuzzyNotifier<K> {
                 ))
             }
             FuzzySubject::Batch(text, number, batch) => {
-                let sync = self.sync(text, *number)?;
+                let sync = self.active_sync(text, *number)?;
                 let known = self.patterns.get(text)?;
                 let keys = sync.batches.get(*batch)?.iter();
-                let keys = keys.filter(|key| known.covers(key));
+                let keys = keys.filter(|key| known.is_watched_and_visible(key));
                 let sent: Vec<_> = keys.map(|key| (key.clone(), exists(key))).collect();
                 let notice = FuzzyNotice::Batch {
                     pattern: Arc::clone(text),
@@ -566,14 +576,14 @@ impl<K: Watchable> FuzzyNotifier<K> {
                 Some((notice, sent))
             }
             FuzzySubject::Finish(text, number) => {
-                self.sync(text, *number)?;
+                self.active_sync(text, *number)?;
                 let pattern = Arc::clone(text);
                 Some((FuzzyNotice::Finished { pattern }, Vec::new()))
             }
         }
     }
 
-    fn sync(&self, text: &str, number: u64) -> Option<&Sync<K>> {
+    fn active_sync(&self, text: &str, number: u64) -> Option<&PatternDiffSync<K>> {
         let sync = self.patterns.get(text)?.sync.as_ref();
         sync.filter(|sync| sync.number == number)
     }
@@ -587,20 +597,20 @@ impl<K: Watchable> FuzzyNotifier<K> {
         exists: impl Fn(&K) -> bool,
     ) -> PushFailureAction {
         if !taken {
-            return self.outbox.failed(subject, clock::now());
+            return self.outbox.on_failure(subject, clock::now());
         }
-        self.outbox.acked(subject);
-        for (key, said) in sent {
+        self.outbox.on_ack(subject);
+        for (key, output) in sent {
             let watches = self.patterns.values_mut();
             for known in watches.filter(|known| known.pattern.matches(&key)) {
-                if said {
+                if output {
                     known.keys.insert(key.clone());
                 } else {
                     known.keys.remove(&key);
                 }
             }
-            if exists(&key) != said {
-                self.outbox.mark(FuzzySubject::Change(key), clock::now());
+            if exists(&key) != output {
+                self.outbox.mark_pending(FuzzySubject::Change(key), clock::now());
             }
         }
         if let FuzzySubject::Batch(text, number, _) = subject {
@@ -619,7 +629,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         sync.left = sync.left.saturating_sub(1);
         if sync.left == 0 && sync.initializing {
             let finish = FuzzySubject::Finish(Arc::clone(text), number);
-            self.outbox.mark(finish, clock::now());
+            self.outbox.mark_pending(finish, clock::now());
         }
     }
 }

@@ -17,16 +17,16 @@ pub use migration::report::{ItemImportResult, Outcome};
 use migration::sync_base::{Drift, base_key_and_md5};
 
 pub use self::accounts::DryRunAccounts;
-pub use self::job::{JobStatus, Jobs};
-pub use self::source::Source;
-use super::access::{Access, Area};
-use super::ai::resources::Resources;
+pub use self::job::{ImportJobs, JobStatus};
+pub use self::source::ImportSource;
+use super::access::{Access, ApiArea};
+use super::ai::resources::AiResources;
 use super::base::caller::Caller;
 use super::config::Configs;
-use super::follow::Follow;
+use super::follow::RegistrySync;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5};
+use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
 use domain::state::Feature;
 use engine::error::{Error, Result};
@@ -54,7 +54,7 @@ pub struct ImportOptions {
 }
 
 /// The action for an item, after comparing it with the local state.
-pub(super) enum Step {
+pub(super) enum ImportStep {
     /// Leave the local state unchanged.
     Stay(ItemImportResult),
     /// Write the item.
@@ -63,17 +63,17 @@ pub(super) enum Step {
 
 impl ImportOptions {
     /// The step for an item. `differences` is `None` if the item does not exist locally, and empty if it is identical.
-    pub(super) fn step(&self, differences: Option<String>) -> Step {
+    pub(super) fn decide_step(&self, differences: Option<String>) -> ImportStep {
         match differences {
-            None => Step::Write(Outcome::Created),
-            Some(none) if none.is_empty() => Step::Stay(Outcome::Equal.into()),
-            Some(_) if self.overwrites => Step::Write(Outcome::Changed),
-            Some(what) => Step::Stay(ItemImportResult::new(Outcome::Kept, what)),
+            None => ImportStep::Write(Outcome::Created),
+            Some(none) if none.is_empty() => ImportStep::Stay(Outcome::Equal.into()),
+            Some(_) if self.overwrites => ImportStep::Write(Outcome::Changed),
+            Some(what) => ImportStep::Stay(ItemImportResult::new(Outcome::Kept, what)),
         }
     }
 
     /// Writes an item, unless this is a dry run.
-    pub(super) async fn write(
+    pub(super) async fn write_unless_dry_run(
         &self,
         outcome: Outcome,
         write: impl Future<Output = Result<()>>,
@@ -86,7 +86,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written sequentially.
-fn config_of((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
+fn owning_config((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -106,9 +106,9 @@ pub struct Importer {
     /// Imports services and persistent instances.
     pub registry: Arc<ServiceRegistry>,
     /// Imports prompts and skills.
-    pub resources: Arc<Resources>,
+    pub resources: Arc<AiResources>,
     /// Stores the sync base.
-    pub follow: Arc<Follow>,
+    pub follow: Arc<RegistrySync>,
 }
 
 impl Importer {
@@ -120,7 +120,7 @@ impl Importer {
             HealthChecks::Tcp => vec![Topic::HealthChecks],
             HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
         };
-        if self.access.requires_auth(Area::Applications) {
+        if self.access.requires_auth(ApiArea::Applications) {
             met.push(Topic::Logins);
         }
         met
@@ -132,14 +132,14 @@ impl Importer {
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
-        let Some(registry) = options.registry.filter(|_| self.follow.stores_base()) else {
+        let Some(registry) = options.registry.filter(|_| self.follow.supports_sync_base()) else {
             return self
                 .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
                 .await;
         };
         let subjects: Vec<_> = items.iter().map(base_key_and_md5).collect();
         let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
-        let bases = self.follow.bases_of(keys.collect()).await?;
+        let bases = self.follow.base_entries(keys.collect()).await?;
         let used = bases
             .into_iter()
             .map(|base| base.filter(|_| !options.ignores_base));
@@ -154,11 +154,11 @@ impl Importer {
             let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
             let is_agreed =
                 done.outcome != Outcome::Refused && (is_written || self.local_md5(&about) == Some(md5));
-            let agreed = BaseMd5s::on(md5);
+            let agreed = BaseMd5s::with_same_md5(md5);
             is_agreed.then(|| {
                 (
                     about.clone(),
-                    Some(BaseEntry {
+                    Some(SyncBaseEntry {
                         about,
                         agreed,
                         registry,
@@ -178,7 +178,7 @@ impl Importer {
                 .namespaces
                 .get(id.as_public_str())
                 .ok()
-                .map(|_| BaseMd5s::EXISTS.ours),
+                .map(|_| BaseMd5s::NAMESPACE_EXISTS.ours),
             SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
                 let it = self.registry.instance(service, at).ok()?.instance;
                 Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
@@ -199,12 +199,14 @@ impl Importer {
             while let Some(next) = items.next_if(|next| {
                 let is_config = groups
                     .last()
-                    .and_then(|group| config_of(group.first()?))
+                    .and_then(|group| owning_config(group.first()?))
                     .is_some();
-                is_config && config_of(next).is_some() && groups.len() < WRITE_CONCURRENCY
+                is_config && owning_config(next).is_some() && groups.len() < WRITE_CONCURRENCY
             }) {
                 match groups.last_mut() {
-                    Some(group) if group.first().and_then(config_of) == config_of(&next) => group.push(next),
+                    Some(group) if group.first().and_then(owning_config) == owning_config(&next) => {
+                        group.push(next)
+                    }
                     _ => groups.push(vec![next]),
                 }
             }
@@ -230,7 +232,7 @@ impl Importer {
     ) -> Result<ItemImportResult> {
         let drift = base.and_then(|base| {
             let (about, md5) = base_key_and_md5(&item)?;
-            Some(Drift::between(
+            Some(Drift::from_md5s(
                 md5,
                 self.local_md5(&about),
                 Some((base.theirs, base.ours)),
@@ -248,7 +250,7 @@ impl Importer {
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
             Item::Service(it) => {
-                let may_await = self.configs.state.has(Feature::ImportedServiceSettings);
+                let may_await = self.configs.state.has_feature(Feature::ImportedServiceSettings);
                 self.registry.import_service(it, may_await, options).await
             }
             Item::Instance(it) => self.registry.import_instance(it, options).await,
@@ -284,9 +286,9 @@ impl Importer {
                 (true, false) => "its description differs".to_owned(),
             },
         );
-        match options.step(differences) {
-            Step::Stay(done) => Ok(done),
-            Step::Write(Outcome::Created) => {
+        match options.decide_step(differences) {
+            ImportStep::Stay(done) => Ok(done),
+            ImportStep::Write(Outcome::Created) => {
                 match self
                     .namespaces
                     .create(&id, &name, &description, &options.caller)
@@ -304,9 +306,9 @@ impl Importer {
                     done => done,
                 }
             }
-            Step::Write(outcome) => {
+            ImportStep::Write(outcome) => {
                 let write = self.namespaces.update(&id, &name, &description, &options.caller);
-                options.write(outcome, write).await
+                options.write_unless_dry_run(outcome, write).await
             }
         }
     }
@@ -314,5 +316,5 @@ impl Importer {
 
 /// True for transient errors, which are unrelated to the item and may not recur on retry.
 fn is_transient(error: &Error) -> bool {
-    error.retryable() || matches!(error, Error::Indeterminate(_) | Error::Internal(_))
+    error.is_retryable() || matches!(error, Error::Indeterminate(_) | Error::Internal(_))
 }

@@ -14,10 +14,10 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::base::log::ReplicatedLog;
-use super::base::outcome::unexpected;
-use super::base::shared::Shared;
+use super::base::outcome::unexpected_outcome_error;
+use super::base::shared::SharedDependencies;
 use crate::service::base::caller::Caller;
-use domain::lock::{Edit, Lock, LockKey, LockOutcome, Waiter};
+use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
 use domain::state::{Command, Event, Feature, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -61,7 +61,7 @@ struct TrackedLock {
 
 impl Locks {
     /// `applied` must be notified of changes of the state.
-    pub fn new(shared: &Shared, applied: Arc<AppliedLocks>) -> Locks {
+    pub fn new(shared: &SharedDependencies, applied: Arc<AppliedLocks>) -> Locks {
         Locks {
             log: shared.log.clone(),
             applied,
@@ -72,19 +72,19 @@ impl Locks {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped before it completes.
-    pub async fn offers(&self) -> Vec<(LockKey, Waiter)> {
-        self.applied.offers().await
+    pub async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
+        self.applied.wait_for_offers().await
     }
 
     /// Executes an operation on a lock.
     ///
     /// # Errors
     /// As for any write.
-    pub async fn edit(&self, edit: Edit, caller: &Caller) -> Result<LockOutcome> {
-        self.log.require(Feature::Locks, "locks need")?;
+    pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
+        self.log.require_feature(Feature::Locks, "locks need")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
             Outcome::Lock(answer) => Ok(answer),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -92,8 +92,11 @@ impl Locks {
     /// leases.
     pub async fn release_connection(&self, connection: &str) {
         let ends = self.applied.steps_of_connection(connection);
-        for part in ends.chunks(domain::state::LOCK_ENDS_MAX) {
-            if let Err(error) = self.edit(Edit::End(part.to_vec()), &Caller::default()).await {
+        for part in ends.chunks(domain::state::LOCK_EXPIRIES_MAX) {
+            if let Err(error) = self
+                .apply_edit(LockEdit::End(part.to_vec()), &Caller::default())
+                .await
+            {
                 tracing::debug!(%error, "failed to release the locks of a disconnected client; they will be released when their leases \
                      expire");
             }
@@ -165,7 +168,7 @@ impl AppliedLocks {
         let mut all = Vec::new();
         let read = self.state.for_each_lock(|key, lock| all.push((key, lock)));
         read.map_err(|error| Error::Internal(error.to_string()))?;
-        *self.table() = LockTable::default();
+        *self.lock_table() = LockTable::default();
         for (key, lock) in all {
             self.track(key, Arc::new(lock));
         }
@@ -173,7 +176,7 @@ impl AppliedLocks {
     }
 
     fn track(&self, key: LockKey, lock: Arc<Lock>) {
-        let mut known = self.table();
+        let mut known = self.lock_table();
         let before = known.locks.remove(&key);
         if lock.is_unused() {
             known.unannounced.remove(&key);
@@ -199,8 +202,8 @@ impl AppliedLocks {
         }
     }
 
-    /// See [`Locks::offers`].
-    async fn offers(&self) -> Vec<(LockKey, Waiter)> {
+    /// See [`Locks::wait_for_offers`].
+    async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
         loop {
             let offered = self.offered.notified();
             let offers = self.take_offers();
@@ -212,7 +215,7 @@ impl AppliedLocks {
     }
 
     fn take_offers(&self) -> Vec<(LockKey, Waiter)> {
-        let mut known = self.table();
+        let mut known = self.lock_table();
         let unannounced = std::mem::take(&mut known.unannounced).into_iter();
         let first = |key: LockKey| {
             let lock = &known.locks.get(&key)?.lock;
@@ -225,7 +228,7 @@ impl AppliedLocks {
     /// At most `count` expired steps: leases that were not renewed, waits that were not ended, and offers that were not
     /// accepted.
     pub fn expired_steps(&self, count: usize) -> Vec<(LockKey, u64)> {
-        let (now, known) = (clock::now(), self.table());
+        let (now, known) = (clock::now(), self.lock_table());
         let over = known.locks.iter();
         let over = over.flat_map(|(key, tracked)| tracked.expired_steps(now).map(|step| (key.clone(), step)));
         over.take(count).collect()
@@ -234,7 +237,7 @@ impl AppliedLocks {
     /// The waits and leases that end with a connection: its waits, and locks whose owner is identified only by the
     /// connection.
     fn steps_of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
-        let known = self.table();
+        let known = self.lock_table();
         let mut ends = Vec::new();
         for (key, tracked) in &known.locks {
             let holder = tracked.lock.holder.iter().filter(|holder| *holder.owner == *id);
@@ -250,7 +253,7 @@ impl AppliedLocks {
 
     /// Number of locks that are held or waited for.
     pub fn len(&self) -> usize {
-        self.table().locks.len()
+        self.lock_table().locks.len()
     }
 
     /// True if no lock is held or waited for.
@@ -258,7 +261,7 @@ impl AppliedLocks {
         self.len() == 0
     }
 
-    fn table(&self) -> MutexGuard<'_, LockTable> {
+    fn lock_table(&self) -> MutexGuard<'_, LockTable> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

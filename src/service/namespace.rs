@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{unexpected, unreadable};
-use super::base::shared::Shared;
+use super::base::outcome::{table_read_error, unexpected_outcome_error};
+use super::base::shared::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
@@ -18,7 +18,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 /// Maximum length of a description, in characters.
-const DESCRIPTION_MAX: usize = 256;
+const DESCRIPTION_LENGTH_MAX: usize = 256;
 
 /// The namespaces of the cluster.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub struct Namespaces {
 
 impl Namespaces {
     /// Creates the namespace service.
-    pub fn new(shared: &Shared) -> Namespaces {
+    pub fn new(shared: &SharedDependencies) -> Namespaces {
         Namespaces {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -48,7 +48,7 @@ impl Namespaces {
     pub fn implicit_namespaces(&self) -> Result<Vec<Summary>> {
         let mut ids: BTreeSet<_> = self.state.config_namespaces().into_iter().collect();
         let resources = self.state.for_each_resource(|key, _| ids.extend([key.namespace]));
-        resources.map_err(unreadable)?;
+        resources.map_err(table_read_error)?;
         ids.retain(|id| self.state.namespace(id).is_none());
         let summary = |id: NamespaceId| {
             let mut config_count = 0;
@@ -58,7 +58,7 @@ impl Namespaces {
                 id,
                 description: String::new(),
                 config_count,
-                quota: domain::namespace::QUOTA,
+                quota: domain::namespace::NOMINAL_CONFIG_QUOTA,
                 kind: 2,
             }
         };
@@ -80,11 +80,11 @@ impl Namespaces {
     /// # Errors
     /// The tables cannot be read.
     pub fn resource_counts(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
-        self.state.object_counts(id).map_err(unreadable)
+        self.state.object_counts(id).map_err(table_read_error)
     }
 
     /// True if a namespace has this ID.
-    pub fn has(&self, id: &str) -> bool {
+    pub fn exists(&self, id: &str) -> bool {
         self.get(id).is_ok()
     }
 
@@ -112,7 +112,7 @@ impl Namespaces {
                 Err(Error::NamespaceTaken { id })
             }
             Outcome::NamespaceRefused(refusal) => Err(Error::NamespaceIllegal(refusal.to_string())),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -128,7 +128,7 @@ impl Namespaces {
         }
         match self.log.propose(caller, Command::NamespaceUpdate(wanted)).await? {
             Outcome::NamespaceDone | Outcome::NamespaceRefused(_) => Ok(()),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -144,7 +144,7 @@ impl Namespaces {
         }
         match self.log.propose(caller, Command::NamespaceDelete(key)).await? {
             Outcome::NamespaceDone | Outcome::NamespaceRefused(_) => Ok(()),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 }
@@ -162,9 +162,9 @@ fn validated_data(id: NamespaceId, name: &str, description: &str) -> Result<Name
             "namespaceName [{name}] contains illegal char"
         )));
     }
-    if description.chars().count() > DESCRIPTION_MAX {
+    if description.chars().count() > DESCRIPTION_LENGTH_MAX {
         return Err(Error::NamespaceIllegal(format!(
-            "namespaceDesc is longer than {DESCRIPTION_MAX} characters"
+            "namespaceDesc is longer than {DESCRIPTION_LENGTH_MAX} characters"
         )));
     }
     let (name, description) = (name.to_owned(), description.to_owned());
@@ -214,6 +214,6 @@ mod tests {
                 "{id:?} {name:?}"
             );
         }
-        assert!(check("a", "n", &"d".repeat(DESCRIPTION_MAX + 1)).is_err());
+        assert!(check("a", "n", &"d".repeat(DESCRIPTION_LENGTH_MAX + 1)).is_err());
     }
 }

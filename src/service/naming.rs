@@ -26,7 +26,7 @@ use self::switches::SwitchStore;
 use super::base::bugs;
 use super::base::log::ReplicatedLog;
 use super::base::readiness::Readiness as LogReadiness;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, Kind, Metadata, Registry};
@@ -60,12 +60,12 @@ impl ServiceName<'_> {
             });
         }
         let namespace = self.namespace.unwrap_or_default().trim();
-        validate::namespace_id(namespace).map_err(illegal)?;
-        let namespace = NamespaceId::new(bugs::namespace(namespace));
-        let group = bugs::group(self.group.unwrap_or_default());
+        validate::namespace_id(namespace).map_err(illegal_name_error)?;
+        let namespace = NamespaceId::new(bugs::inject_namespace_bug(namespace));
+        let group = bugs::inject_group_bug(self.group.unwrap_or_default());
         let key = ServiceKey::from_client(&namespace, group, service);
-        validate::group(key.group()).map_err(illegal)?;
-        validate::service_name(key.name()).map_err(illegal)?;
+        validate::group(key.group()).map_err(illegal_name_error)?;
+        validate::service_name(key.name()).map_err(illegal_name_error)?;
         if key.name().is_empty() {
             // The service part is empty, as in `group@@`.
             return Err(missing_group_error());
@@ -81,7 +81,7 @@ pub fn missing_group_error() -> Error {
     )
 }
 
-fn illegal(invalid: validate::ValidationError) -> Error {
+fn illegal_name_error(invalid: validate::ValidationError) -> Error {
     Error::Illegal(invalid.to_string())
 }
 
@@ -109,13 +109,13 @@ impl NewInstance<'_> {
     /// A value is invalid.
     pub fn check(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
         let endpoint = self.endpoint()?;
-        validate::host(&endpoint.ip).map_err(illegal)?;
+        validate::host(&endpoint.ip).map_err(illegal_name_error)?;
         let mut instance = Instance {
-            weight: weight(self.weight.unwrap_or(1.0))?,
+            weight: validate_weight(self.weight.unwrap_or(1.0))?,
             enabled: self.enabled.unwrap_or(true),
             metadata: self.metadata,
         };
-        bugs::instance(&mut instance);
+        bugs::inject_instance_bug(&mut instance);
         check_metadata(&instance.metadata, metadata_max)?;
         // This rule applies only to registrations; reading allows more names.
         if endpoint.cluster.contains('_') {
@@ -143,7 +143,7 @@ impl NewInstance<'_> {
             return Err(Error::Missing { name: "ip", kind: "" });
         }
         let endpoint = Endpoint::new(&self.ip, self.port, &self.cluster);
-        validate::ip(&endpoint.ip).map_err(illegal)?;
+        validate::ip(&endpoint.ip).map_err(illegal_name_error)?;
         check_cluster(&endpoint.cluster)?;
         Ok(endpoint)
     }
@@ -163,7 +163,7 @@ pub struct Deregistration {
 ///
 /// # Errors
 /// The weight is out of range.
-pub fn weight(given: f64) -> Result<f64> {
+pub fn validate_weight(given: f64) -> Result<f64> {
     if !(0.0..=10_000.0).contains(&given) {
         return Err(Error::Naming {
             refusal: NamingRejection::Weight,
@@ -180,11 +180,11 @@ pub fn weight(given: f64) -> Result<f64> {
 /// The name is invalid.
 pub fn check_cluster(name: &str) -> Result<()> {
     if name.contains(',') {
-        return Err(illegal(validate::ValidationError::IllegalCharacters {
+        return Err(illegal_name_error(validate::ValidationError::IllegalCharacters {
             name: "cluster",
         }));
     }
-    validate::clusters(name).map_err(illegal)
+    validate::clusters(name).map_err(illegal_name_error)
 }
 
 /// Validates the size of metadata; `max` is [`ServiceRegistry::metadata_max`].
@@ -200,14 +200,14 @@ pub fn check_metadata(metadata: &Metadata, max: usize) -> Result<()> {
 ///
 /// # Errors
 /// The name of a cluster is invalid.
-pub fn filter(clusters: &str, healthy_only: bool) -> Result<Filter> {
-    validate::clusters(clusters).map_err(illegal)?;
+pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter> {
+    validate::clusters(clusters).map_err(illegal_name_error)?;
     let mut filter = Filter {
         clusters: clusters.into(),
         healthy_only,
         with_disabled: false,
     };
-    bugs::filter(&mut filter);
+    bugs::inject_filter_bug(&mut filter);
     Ok(filter)
 }
 
@@ -227,7 +227,7 @@ pub struct ServiceRegistry {
 impl ServiceRegistry {
     /// Creates the registry service. `discovery` and `board` must be notified of state changes.
     pub fn new(
-        shared: &Shared,
+        shared: &SharedDependencies,
         discovery: Arc<Discovery>,
         board: Arc<SwitchStore>,
         settings: settings::Naming,
@@ -243,7 +243,7 @@ impl ServiceRegistry {
 
     /// Maximum length of the metadata of an instance, a cluster or a service, in characters. It is only checked for new
     /// requests of clients and operators: other nodes may have a different setting.
-    pub fn metadata_max(&self) -> usize {
+    pub fn metadata_length_max(&self) -> usize {
         self.settings.metadata_max
     }
 
@@ -263,14 +263,16 @@ impl ServiceRegistry {
         mut instance: Instance,
         healthy: bool,
     ) -> Result<()> {
-        if bugs::registration(&self.discovery, &service, &endpoint, &mut instance) {
+        if bugs::inject_registration_bug(&self.discovery, &service, &endpoint, &mut instance) {
             return Ok(());
         }
         let what = OperationKind::Register {
             instance: Arc::new(instance),
             healthy,
         };
-        self.operate(service, endpoint, what).await.map(drop)
+        self.apply_instance_operation(service, endpoint, what)
+            .await
+            .map(drop)
     }
 
     /// Deregisters an instance, even if this node does not know it.
@@ -284,15 +286,17 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let Deregistration { mut endpoint, kind } = leaving;
-        bugs::deregistration(&mut endpoint);
-        let kind = match kind.or_else(|| self.kind_at(&service, &endpoint)) {
+        bugs::inject_deregistration_bug(&mut endpoint);
+        let kind = match kind.or_else(|| self.known_instance_kind(&service, &endpoint)) {
             Some(kind) => kind,
             None => self.kind_after_catch_up(&service, &endpoint).await,
         };
         match kind {
             Kind::Ephemeral => {
                 let what = OperationKind::DeregisterAnywhere;
-                self.operate(service, endpoint, what).await.map(drop)
+                self.apply_instance_operation(service, endpoint, what)
+                    .await
+                    .map(drop)
             }
             Kind::Persistent => {
                 let look = |registry: &Registry, _| registry.find_in_any_cluster(&service, &endpoint, kind);
@@ -306,22 +310,26 @@ impl ServiceRegistry {
 
     /// The kind of an instance for which the client specified none: that of the existing instance, or that of the
     /// service. `None` if this node knows neither.
-    fn kind_at(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
+    fn known_instance_kind(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
         self.discovery.with_registry(|registry, _| {
             let seen = registry.instance(service, endpoint);
-            seen.map_or_else(|| registry.kind(service), |seen| Some(Kind::of(seen.ephemeral)))
+            seen.map_or_else(
+                || registry.service_kind(service),
+                |seen| Some(Kind::from_ephemeral(seen.ephemeral)),
+            )
         })
     }
 
-    /// As [`ServiceRegistry::kind_at`], but first catches up with the log. If the kind is still unknown, returns the default
+    /// As [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still unknown, returns the default
     /// set by operators.
     async fn kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
         }
-        let default = || Kind::of(self.switches().default_instance_ephemeral);
-        self.kind_at(service, endpoint).unwrap_or_else(default)
+        let default = || Kind::from_ephemeral(self.switches().default_instance_ephemeral);
+        self.known_instance_kind(service, endpoint)
+            .unwrap_or_else(default)
     }
 
     /// Handles a heartbeat. `full` is the instance as described by a full heartbeat. Returns the time until the next
@@ -340,7 +348,7 @@ impl ServiceRegistry {
         }
         let full = full.map(Arc::new);
         match self
-            .operate(service, endpoint, OperationKind::Beat { full })
+            .apply_instance_operation(service, endpoint, OperationKind::Beat { full })
             .await?
         {
             // The instance uses the default interval, for which operators may have set another value.
@@ -371,12 +379,12 @@ impl ServiceRegistry {
                 "persistent instance {}:{} of {} not found, and heartbeats apply only to ephemeral instances",
                 endpoint.ip,
                 endpoint.port,
-                service.grouped()
+                service.grouped_name()
             ))),
         }
     }
 
-    async fn operate(
+    async fn apply_instance_operation(
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
@@ -387,9 +395,9 @@ impl ServiceRegistry {
             endpoint,
             what,
         };
-        let named = operation.service.grouped().to_owned();
-        match self.discovery.handle(operation).await {
-            OperationResult::WrongKind(holds) => Err(wrong_kind(&named, holds)),
+        let named = operation.service.grouped_name().to_owned();
+        match self.discovery.handle_operation(operation).await {
+            OperationResult::WrongKind(holds) => Err(wrong_kind_error(&named, holds)),
             OperationResult::Full => Err(Error::Overloaded(
                 "this node has reached its instance limit".to_owned(),
             )),
@@ -408,7 +416,7 @@ impl ServiceRegistry {
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Result<Bytes> {
-        self.is_ready_for(service)?;
+        self.check_service_readable(service)?;
         Ok(self.discovery.query(service, filter, form))
     }
 
@@ -428,14 +436,14 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// Queries for the service cannot be served yet.
-    pub fn is_ready_for(&self, service: &ServiceKey) -> Result<()> {
+    pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
         if let Err(not_yet) = self.readiness.check_log_readable() {
             return match self.kind(service) {
-                Some(Kind::Ephemeral) => check_ready(self.discovery.readiness_of(service)),
+                Some(Kind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
                 Some(Kind::Persistent) | None => Err(not_yet),
             };
         }
-        match check_ready(self.discovery.readiness_of(service)) {
+        match check_ready(self.discovery.service_readiness(service)) {
             Err(_) if self.kind(service) == Some(Kind::Persistent) => Ok(()),
             ready => ready,
         }
@@ -445,7 +453,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// Queries cannot be served yet.
-    pub fn is_ready(&self) -> Result<()> {
+    pub fn check_readable(&self) -> Result<()> {
         self.readiness.check_log_readable()?;
         check_ready(self.discovery.readiness())
     }
@@ -462,7 +470,7 @@ fn check_ready(readiness: Readiness) -> Result<()> {
     )))
 }
 
-pub(super) fn wrong_kind(service: &str, holds: Kind) -> Error {
+pub(super) fn wrong_kind_error(service: &str, holds: Kind) -> Error {
     let (other, kind) = match holds {
         Kind::Ephemeral => ("persistent", "ephemeral"),
         Kind::Persistent => ("ephemeral", "persistent"),

@@ -77,7 +77,7 @@ impl Services {
             PeerQuery::Listened { ip } => encode_json(&self.configs.listeners.handle_listened_query(&ip)),
             PeerQuery::ClientMetrics(asked) => encode_json(&self.clients.local_metrics(&asked).await),
             PeerQuery::Observed {} => encode_json(&self.access.observed.rows()),
-            PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest()),
+            PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),
             PeerQuery::Logins {} => encode_json(&self.access.logins()),
             PeerQuery::LastLogins { users } => encode_json(&self.access.last_logins(&users)),
             PeerQuery::Strangers {} => encode_json(&self.access.unlinked_accounts()),
@@ -91,12 +91,17 @@ impl Services {
             PeerQuery::DismissLost(service) => {
                 encode_json(&self.naming.subscribers.lost.dismiss(&service.key()))
             }
-            PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_kept_locally()),
+            PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_retained_instances_locally()),
             PeerQuery::Departed { at_ms, service, ip } => {
                 let service = service.as_ref().map(NamedService::key);
-                encode_json(&self.clients.departures.near_time(at_ms, service.as_ref(), &ip))
+                encode_json(
+                    &self
+                        .clients
+                        .departures
+                        .find_near_time(at_ms, service.as_ref(), &ip),
+                )
             }
-            PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.of(&hook)),
+            PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.for_hook(&hook)),
             PeerQuery::Troubles {} => encode_json(&local_alerts(
                 &self.access,
                 &self.operation.backups,
@@ -104,14 +109,14 @@ impl Services {
                 &self.node,
             )),
             PeerQuery::Clients { part, most } => {
-                encode_json(&self.clients.matching(&part, most.unwrap_or(LISTED_MAX)))
+                encode_json(&self.clients.find_matching(&part, most.unwrap_or(LISTED_MAX)))
             }
             PeerQuery::KeepClients { keep, to } => {
                 encode_json(&self.clients.move_all_but(keep, to.as_deref()).ok()?)
             }
             PeerQuery::ImportJob {} => encode_json(&self.migration.imports.local_status()),
             PeerQuery::CancelImport {} => encode_json(&self.migration.imports.cancel_local()),
-            PeerQuery::Points { at } => encode_json(&self.cluster.digests_at(&at)),
+            PeerQuery::Points { at } => encode_json(&self.cluster.digests_at_indexes(&at)),
         };
         answer.filter(|answer| answer.len() < CALL_REPLY_BYTES_MAX)
     }

@@ -197,7 +197,7 @@ pub(super) struct NamedService {
 }
 
 impl NamedService {
-    pub(super) fn of(service: &ServiceKey) -> NamedService {
+    pub(super) fn from_key(service: &ServiceKey) -> NamedService {
         NamedService {
             namespace: service.namespace().to_owned(),
             group: service.group().to_owned(),
@@ -223,7 +223,7 @@ pub(super) struct InstanceName {
 }
 
 impl InstanceName {
-    pub(super) fn of(service: &ServiceKey, endpoint: &Endpoint) -> InstanceName {
+    pub(super) fn from_key(service: &ServiceKey, endpoint: &Endpoint) -> InstanceName {
         InstanceName {
             namespace: service.namespace().to_owned(),
             group: service.group().to_owned(),
@@ -242,7 +242,7 @@ impl InstanceName {
         )
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         let texts = [
             &self.namespace,
             &self.group,
@@ -309,7 +309,7 @@ impl PeerQuerier {
     }
 
     /// IDs of this node and of the members that it is connected to.
-    pub(super) fn connected(&self) -> BTreeSet<u64> {
+    pub(super) fn connected_member_ids(&self) -> BTreeSet<u64> {
         self.discovery.reachable_members()
     }
 
@@ -384,7 +384,7 @@ impl PeerQuerier {
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let connected = self.connected();
+        let connected = self.connected_member_ids();
         let answers = self
             .query_selected(question, |member| connected.contains(&member.id.0))
             .await;

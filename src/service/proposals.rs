@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
-pub use self::scheduled::{Schedules, clear_old, publish_due};
+pub use self::scheduled::{ScheduleWaker, run_proposal_cleanup, run_scheduled_publisher};
 pub use self::views::{ApprovalRulesView, ListedProposal};
-use super::access::{Access, AccessRequirement, Area, Identity};
+use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{unexpected, unreadable};
-use super::base::shared::Shared;
+use super::base::outcome::{table_read_error, unexpected_outcome_error};
+use super::base::shared::SharedDependencies;
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
-use domain::config::batch::{BatchStepError, Expected, StepChange};
+use domain::config::batch::{BatchStepError, StepChange, StepPrecondition};
 use domain::model::NamespaceId;
 use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
@@ -27,13 +27,13 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 /// Maximum length of reasons and comments, in bytes.
-const TEXT_MAX: usize = 4_096;
+const COMMENT_BYTES_MAX: usize = 4_096;
 /// Maximum number of comments of one user on a proposal.
-const COMMENTS_OF_USER_MAX: usize = 50;
+const COMMENTS_PER_USER_MAX: usize = 50;
 /// Number of comments on a proposal beyond which only its author, and users who may publish it, can add more.
-const COMMENTS_OF_READERS_MAX: usize = 80;
+const READER_COMMENTS_MAX: usize = 80;
 /// Maximum length of the patterns in a rule, in bytes.
-const PATTERN_MAX: usize = 256;
+const PATTERN_BYTES_MAX: usize = 256;
 /// Maximum number of approvals that a rule may require.
 const APPROVALS_MAX: u32 = 10;
 /// Number of proposals whose contents are prepared concurrently. Preparing parses configs and unpacks skills.
@@ -46,13 +46,13 @@ pub struct Proposals {
     state: Arc<Reader>,
     access: Arc<Access>,
     checks: SyntaxChecker,
-    schedules: Arc<Schedules>,
+    schedules: Arc<ScheduleWaker>,
     reviews: Arc<Semaphore>,
 }
 
 impl Proposals {
     /// Creates the proposal service.
-    pub fn new(shared: &Shared, access: Arc<Access>, schedules: Arc<Schedules>) -> Proposals {
+    pub fn new(shared: &SharedDependencies, access: Arc<Access>, schedules: Arc<ScheduleWaker>) -> Proposals {
         Proposals {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -70,7 +70,7 @@ impl Proposals {
     /// # Errors
     /// The edit is rejected, or some nodes do not support it yet; otherwise as for any write.
     pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<u64> {
-        self.prepare(caller, &mut edit).await?;
+        self.prepare_edit(caller, &mut edit).await?;
         self.commit(caller, edit).await
     }
 
@@ -79,17 +79,17 @@ impl Proposals {
     ///
     /// # Errors
     /// Those of [`Proposals::edit`].
-    pub async fn check(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
-        self.prepare(caller, &mut edit).await?;
+    pub async fn dry_run_edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
+        self.prepare_edit(caller, &mut edit).await?;
         let author = caller.author();
-        self.read(move |state| state.preview_warnings(edit, &author))
+        self.read_tables(move |state| state.preview_warnings(edit, &author))
             .await
     }
 
-    async fn prepare(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
+    async fn prepare_edit(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
         // An area without authentication does not identify the client.
         if caller.address.is_some()
-            && self.access.requires_auth(Area::Access)
+            && self.access.requires_auth(ApiArea::Access)
             && !self.access.requires_auth(caller.area)
         {
             return Err(Error::Invalid(
@@ -101,37 +101,41 @@ impl Proposals {
         for step in change
             .steps
             .iter_mut()
-            .filter(|step| step.expected == Expected::Anything)
+            .filter(|step| step.expected == StepPrecondition::Anything)
         {
-            let live = self.state.current_version(&ProposedChange::of_step(step));
-            step.expected = live.map_or(Expected::Nothing, |live| Expected::Content(live.md5));
+            let live = self.state.current_version(&ProposedChange::from_batch_step(step));
+            step.expected = live.map_or(StepPrecondition::Nothing, |live| {
+                StepPrecondition::Content(live.md5)
+            });
         }
-        check_form(change)?;
-        self.log.require(Feature::Proposals, "proposals need")?;
+        validate_edit(change)?;
+        self.log.require_feature(Feature::Proposals, "proposals need")?;
         if change.resource.is_some() {
             self.log
-                .require(Feature::AiProposals, "proposals for prompts and skills need")?;
+                .require_feature(Feature::AiProposals, "proposals for prompts and skills need")?;
         }
-        let known = match change.edit.of() {
+        let known = match change.edit.target_id_and_revision() {
             (Some(id), _) => Some(self.require_proposal(id).await?),
             (None, _) => None,
         };
-        let proposed = change.proposed();
-        self.permit_edit(caller, &change.edit, &proposed, known.as_ref())?;
-        self.check_owner(caller, &proposed)?;
+        let proposed = change.proposed_changes();
+        self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
+        self.check_changes_locally_owned(caller, &proposed)?;
         let Some(known) = known else {
             return self.prepare_new(caller, &mut change.edit, proposed).await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
             // The permissions were checked for the contents of this revision.
-            known.check(change.edit.of().1).map_err(rejection_error)?;
+            known
+                .check_open_revision(change.edit.target_id_and_revision().1)
+                .map_err(rejection_error)?;
         }
         match &mut change.edit {
             Edit::Comment { .. } => self.check_comment(caller, &known),
             Edit::Revise { .. } if known.rules.is_some() => Err(Error::Invalid(
                 "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
             )),
-            Edit::Revise { .. } if known.has_resource() != change.resource.is_some() => Err(Error::Invalid(
+            Edit::Revise { .. } if known.changes_ai_resource() != change.resource.is_some() => Err(Error::Invalid(
                 "a proposal can change either configs or one prompt or skill: withdraw it and open a new one"
                     .to_owned(),
             )),
@@ -149,7 +153,7 @@ impl Proposals {
         }
     }
 
-    fn permit_edit(
+    fn check_edit_permission(
         &self,
         caller: &Caller,
         edit: &Edit,
@@ -158,19 +162,23 @@ impl Proposals {
     ) -> Result<()> {
         let (of_known, of_new) = match edit {
             Edit::SetRules(_) | Edit::Open { rules: Some(_), .. } => {
-                return self.access.allow(caller, &AccessRequirement::Administrator);
+                return self
+                    .access
+                    .check_caller_permission(caller, &AccessRequirement::Administrator);
             }
             Edit::Open { time: None, .. } | Edit::Comment { .. } => (Action::Read, Action::Read),
             Edit::Revise { time: None, .. } | Edit::Withdraw { .. } => {
-                let directory = self.state.access();
-                let people = self.state.people(&directory, clock::wall_ms());
-                let is_own = known.is_some_and(|known| known.is_opened_by(caller.user(), people));
+                let directory = self.state.access_directory();
+                let people = self.state.approval_context(&directory, clock::wall_ms());
+                let is_own = known.is_some_and(|known| known.is_author(caller.user(), people));
                 (if is_own { Action::Read } else { Action::Write }, Action::Read)
             }
             _ => (Action::Write, Action::Write),
         };
-        permit_all(&self.access, caller, proposed, of_new)?;
-        known.map_or(Ok(()), |known| permit(&self.access, caller, known, of_known))
+        check_change_permissions(&self.access, caller, proposed, of_new)?;
+        known.map_or(Ok(()), |known| {
+            check_proposal_permission(&self.access, caller, known, of_known)
+        })
     }
 
     /// Limits comments, so that neither a single user nor read-only users together can exhaust the quota that approvers
@@ -180,10 +188,11 @@ impl Proposals {
             .comments
             .iter()
             .filter(|it| !it.user.is_empty() && it.user == caller.user());
-        let decides =
-            || known.author == caller.user() || permit(&self.access, caller, known, Action::Write).is_ok();
-        if own.count() >= COMMENTS_OF_USER_MAX
-            || (known.comments.len() >= COMMENTS_OF_READERS_MAX && !decides())
+        let decides = || {
+            known.author == caller.user()
+                || check_proposal_permission(&self.access, caller, known, Action::Write).is_ok()
+        };
+        if own.count() >= COMMENTS_PER_USER_MAX || (known.comments.len() >= READER_COMMENTS_MAX && !decides())
         {
             let id = known.id;
             return Err(Error::Invalid(format!(
@@ -193,7 +202,7 @@ impl Proposals {
         Ok(())
     }
 
-    fn check_owner(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
+    fn check_changes_locally_owned(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
         all.iter()
             .try_for_each(|one| self.log.check_locally_owned(caller, &one.namespace()))
     }
@@ -219,13 +228,13 @@ impl Proposals {
         let Edit::Open { time, .. } = edit else {
             return Ok(());
         };
-        let directory = self.state.access();
+        let directory = self.state.access_directory();
         let account = self
             .state
-            .people(&directory, clock::wall_ms())
-            .account(caller.user());
+            .approval_context(&directory, clock::wall_ms())
+            .account_id(caller.user());
         self.state
-            .ledger()
+            .proposal_index()
             .check_open_limit(caller.user(), account)
             .map_err(|refusal| match refusal {
                 ProposalError::TooMany => rejection_error(ProposalError::TooManyOpen),
@@ -256,13 +265,13 @@ impl Proposals {
             ));
         }
         let has_rights = matches!(caller.who, Identity::User(_) | Identity::Token(_));
-        time.is_guarded = has_rights && self.access.requires_auth(Area::Access);
-        let timed = self.read(Reader::scheduled_proposals).await?;
+        time.is_guarded = has_rights && self.access.requires_auth(ApiArea::Access);
+        let timed = self.read_tables(Reader::scheduled_proposals).await?;
         match timed
             .iter()
-            .find(|other| other.id != id && other.changes_any_of(&proposed))
+            .find(|other| other.id != id && other.has_common_target(&proposed))
         {
-            Some(other) if other.has_resource() => Err(Error::Invalid(format!(
+            Some(other) if other.changes_ai_resource() => Err(Error::Invalid(format!(
                 "proposal {} is already scheduled to change this prompt or skill: withdraw it, or wait until it is \
                  published",
                 other.id
@@ -282,7 +291,7 @@ impl Proposals {
                     other.id
                 )))
             }
-            Some(_) => self.log.require(
+            Some(_) => self.log.require_feature(
                 Feature::ProposalChecks,
                 "multiple scheduled changes to one config need",
             ),
@@ -293,12 +302,12 @@ impl Proposals {
     /// Checks conditions that may have changed since a proposal was opened and that the state machine does not know.
     /// Returns whether the proposal contains only removals.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
-        self.check_owner(caller, &proposal.configs)?;
+        self.check_changes_locally_owned(caller, &proposal.configs)?;
         if let Some(wanted) = &proposal.rules {
             return self.check_rules(wanted).map(|()| false);
         }
         let id = proposal.id;
-        for step in self.read(move |state| state.proposal_contents(id)).await? {
+        for step in self.read_tables(move |state| state.proposal_contents(id)).await? {
             if let StepChange::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
@@ -318,7 +327,10 @@ impl Proposals {
         let (namespace, rules) = (NamespaceId::new(&wanted.namespace_id), &wanted.rules);
         // Rules can outlive their namespace, and must be removable then.
         if self.state.namespace(&namespace).is_none()
-            && self.state.approval_rules().are_preserved_by(&namespace, rules)
+            && self
+                .state
+                .approval_rules()
+                .is_replacement_as_strict(&namespace, rules)
         {
             return Err(Error::NotFound(format!(
                 "no namespace has the ID {namespace}: run `rnacos namespace ls` to list the IDs"
@@ -337,10 +349,10 @@ impl Proposals {
         }
         if rules
             .iter()
-            .any(|rule| rule.group_name.len().max(rule.data_id.len()) > PATTERN_MAX)
+            .any(|rule| rule.group_name.len().max(rule.data_id.len()) > PATTERN_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "the pattern exceeds the maximum length of {PATTERN_MAX}"
+                "the pattern exceeds the maximum length of {PATTERN_BYTES_MAX}"
             )));
         }
         Ok(())
@@ -356,18 +368,18 @@ impl Proposals {
             Outcome::ProposalRefused(refusal) => return Err(rejection_error(refusal)),
             Outcome::BatchRefused { reason, .. } => reason,
             Outcome::ResourceRefused => BatchStepError::Unexpected,
-            other => return Err(unexpected(other)),
+            other => return Err(unexpected_outcome_error(other)),
         };
         Err(Error::Conflict(format!("{reason}; nothing was published")))
     }
 
     async fn require_proposal(&self, id: u64) -> Result<Proposal> {
-        let found = self.read(move |state| state.proposal(id)).await?;
+        let found = self.read_tables(move |state| state.proposal(id)).await?;
         found.ok_or_else(|| rejection_error(ProposalError::Missing))
     }
 
     /// Reads the tables on a thread that may block.
-    async fn read<T: Send + 'static>(
+    async fn read_tables<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
     ) -> Result<T> {
@@ -375,22 +387,32 @@ impl Proposals {
         let found = tokio::task::spawn_blocking(move || read(&state)).await;
         found
             .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(unreadable)
+            .map_err(table_read_error)
     }
 }
 
 /// Checks the permission for everything that a proposal changes.
-fn permit(access: &Access, caller: &Caller, proposal: &Proposal, action: Action) -> Result<()> {
+fn check_proposal_permission(
+    access: &Access,
+    caller: &Caller,
+    proposal: &Proposal,
+    action: Action,
+) -> Result<()> {
     match &proposal.rules {
-        Some(_) => access.allow(caller, &AccessRequirement::Administrator),
-        None => permit_all(access, caller, &proposal.configs, action),
+        Some(_) => access.check_caller_permission(caller, &AccessRequirement::Administrator),
+        None => check_change_permissions(access, caller, &proposal.configs, action),
     }
 }
 
-fn permit_all(access: &Access, caller: &Caller, all: &[ProposedChange], action: Action) -> Result<()> {
+fn check_change_permissions(
+    access: &Access,
+    caller: &Caller,
+    all: &[ProposedChange],
+    action: Action,
+) -> Result<()> {
     all.iter().try_for_each(|one| {
         one.with_permission_resource(|target| {
-            access.allow(caller, &AccessRequirement::Resource(*target, action))
+            access.check_caller_permission(caller, &AccessRequirement::Resource(*target, action))
         })
     })
 }
@@ -402,7 +424,7 @@ fn rejection_error(refusal: ProposalError) -> Error {
     }
 }
 
-fn check_form(
+fn validate_edit(
     ProposalEdit {
         edit,
         steps,
@@ -426,9 +448,9 @@ fn check_form(
             steps.len()
         )));
     }
-    if text > TEXT_MAX {
+    if text > COMMENT_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the text exceeds the maximum length of {TEXT_MAX}"
+            "the text exceeds the maximum length of {COMMENT_BYTES_MAX}"
         )));
     }
     Ok(())

@@ -6,7 +6,7 @@
 //! | plan | a topic turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
 //! | check | validates the size, the owner of the namespace, and the syntax of the contents |
-//! | route | immediate, emergency, proposal, or scheduled; see [`Routing`](super::base::routing::Routing) |
+//! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::routing::ReleaseOptions) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
@@ -18,14 +18,14 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use self::value::Form;
+use self::value::ReleaseEntryKind;
 pub use self::value::{Publication, Release};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{unexpected, unreadable};
+use super::base::outcome::{table_read_error, unexpected_outcome_error};
 use super::base::routing::ProposalOptions;
-use super::base::shared::Shared;
+use super::base::shared::SharedDependencies;
 use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
@@ -37,9 +37,9 @@ use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the reason that the history keeps with each change, in characters.
-const REASON_MAX: usize = 1_024;
+const REASON_LENGTH_MAX: usize = 1_024;
 /// Number of recent audit rows that are searched for a release when a caller adds changes to it.
-const RECENT_ROWS: usize = 100_000;
+const SCANNED_AUDIT_ROWS_MAX: usize = 100_000;
 
 /// Runs releases through the pipeline.
 #[derive(Debug)]
@@ -87,7 +87,7 @@ impl ReleaseResult {
 
 impl Releases {
     /// Creates the release service.
-    pub fn new(shared: &Shared, access: Arc<Access>, proposals: Arc<Proposals>) -> Releases {
+    pub fn new(shared: &SharedDependencies, access: Arc<Access>, proposals: Arc<Proposals>) -> Releases {
         Releases {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -102,7 +102,7 @@ impl Releases {
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn make(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
+    pub async fn execute(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
         let mut released = ReleaseResult {
             is_dry_run: caller.routing.is_dry_run,
             ..ReleaseResult::default()
@@ -110,17 +110,18 @@ impl Releases {
         if release.is_empty() {
             return Ok(released);
         }
-        self.permit(caller, &release)?;
+        self.check_release_permissions(caller, &release)?;
         let reason = attach_reason(caller, &mut release)?;
-        self.check(caller, &mut release, &mut released.warnings).await?;
+        self.validate_release(caller, &mut release, &mut released.warnings)
+            .await?;
         match caller.routing.proposal {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
-                if !self.state.has(Feature::AiProposals) {
+                if !self.state.has_feature(Feature::AiProposals) {
                     // Older nodes know only the permissions for the configs.
                     release.subject = None;
                 }
-                let edit = proposal(proposing, reason, release);
+                let edit = to_proposal_edit(proposing, reason, release);
                 // Boxed, so that the future of every plain publish stays small.
                 Box::pin(self.propose(caller, edit, &mut released)).await?;
             }
@@ -130,25 +131,25 @@ impl Releases {
 
     /// Whether every node of the cluster supports release routes.
     pub fn is_supported_by_all_nodes(&self) -> bool {
-        self.state.has(Feature::AiProposals)
+        self.state.has_feature(Feature::AiProposals)
     }
 
     /// Checks one permission of a caller, for a resource that a plan reads or refers to.
     ///
     /// # Errors
     /// The caller does not have the permission.
-    pub fn allow(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
+    pub fn check_permission(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
         self.access
-            .allow(caller, &AccessRequirement::Resource(resource, action))
+            .check_caller_permission(caller, &AccessRequirement::Resource(resource, action))
     }
 
-    fn permit(&self, caller: &Caller, release: &Release) -> Result<()> {
-        let action = caller.routing.action();
+    fn check_release_permissions(&self, caller: &Caller, release: &Release) -> Result<()> {
+        let action = caller.routing.required_action();
         if let Some((namespace, name)) = &release.subject {
-            return self.allow(caller, Resource::ai(namespace, Some(name)), action);
+            return self.check_permission(caller, Resource::ai(namespace, Some(name)), action);
         }
         let mut keys = release.steps.iter().map(|step| step.key());
-        keys.try_for_each(|key| self.allow(caller, Resource::config(key), action))
+        keys.try_for_each(|key| self.check_permission(caller, Resource::config(key), action))
     }
 
     /// Rejects a release that would make the configs exceed the memory of this node, which keeps all of them in memory.
@@ -174,14 +175,19 @@ impl Releases {
         )))
     }
 
-    async fn check(&self, caller: &Caller, release: &mut Release, warnings: &mut Vec<String>) -> Result<()> {
+    async fn validate_release(
+        &self,
+        caller: &Caller,
+        release: &mut Release,
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
         self.check_memory(release)?;
-        let is_together = matches!(release.form, Form::Together);
+        let is_together = matches!(release.form, ReleaseEntryKind::Together);
         if is_together {
             self.log
-                .require(Feature::ConfigBatches, "changes to several configs together need")?;
+                .require_feature(Feature::ConfigBatches, "changes to several configs together need")?;
         }
-        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, Form::Listed(_)) {
+        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, ReleaseEntryKind::Listed(_)) {
             return Err(Error::TooLarge(format!(
                 "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
                 release.steps.len()
@@ -189,7 +195,7 @@ impl Releases {
         }
         // Deletions are allowed in a read-only synced namespace: deleting a prompt or skill that differs lets the sync
         // fetch the other site's content.
-        if let Form::Resource(put) = &release.form
+        if let ReleaseEntryKind::Resource(put) = &release.form
             && put.resource.is_some()
         {
             self.log.check_locally_owned(caller, &put.key.namespace)?;
@@ -205,7 +211,7 @@ impl Releases {
             };
             let checked = self.syntax.check_syntax(publish, release.is_copy).await;
             let named = |text: String| match is_together {
-                true => format!("{}: {text}", name(&publish.key)),
+                true => format!("{}: {text}", config_display_name(&publish.key)),
                 false => text,
             };
             match checked {
@@ -219,7 +225,7 @@ impl Releases {
 
     /// Returns the ID of the release, if the caller requested it.
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
-        let names = RejectionContext::of(&release);
+        let names = RejectionContext::from_release(&release);
         let command = release.into_command();
         let series = caller.routing.series.as_ref();
         if let Some(id) = series.and_then(|series| series.claimed) {
@@ -227,15 +233,15 @@ impl Releases {
         }
         let outcome = if caller.routing.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
-        } else if let Some(series) = series.filter(|_| self.state.has(Feature::ReleaseIds)) {
-            Some(Box::pin(self.log.propose_in(caller, series, command)).await?)
+        } else if let Some(series) = series.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
+            Some(Box::pin(self.log.propose_release_part(caller, series, command)).await?)
         } else {
             Some(self.log.propose(caller, command).await?)
         };
         match outcome {
             Some(Outcome::Released(id)) => Ok(Some(id)),
             None => Ok(None),
-            Some(done) if done.is_released() => Ok(None),
+            Some(done) if done.is_change_applied() => Ok(None),
             Some(refusal) => Err(names.error(refusal)),
         }
     }
@@ -247,10 +253,10 @@ impl Releases {
         let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
         let found = tokio::task::spawn_blocking(move || {
             let (mut is_own, mut rows) = (false, 0);
-            let read = state.audit(None, |_, record| {
+            let read = state.for_each_audit_row(None, |_, record| {
                 rows += 1;
                 is_own = record.release == id && record.user == user;
-                match record.release == id || rows == RECENT_ROWS {
+                match record.release == id || rows == SCANNED_AUDIT_ROWS_MAX {
                     true => ControlFlow::Break(()),
                     false => ControlFlow::Continue(()),
                 }
@@ -258,7 +264,7 @@ impl Releases {
             read.map(|()| is_own && id != 0)
         });
         let found = found.await.map_err(|error| Error::Internal(error.to_string()))?;
-        match found.map_err(unreadable)? {
+        match found.map_err(table_read_error)? {
             true => Ok(()),
             false => Err(Error::Invalid(
                 "partOf must be the ID of one of your recent releases".to_owned(),
@@ -270,7 +276,7 @@ impl Releases {
         if caller.routing.is_dry_run {
             released
                 .warnings
-                .extend(self.proposals.check(caller, edit).await?);
+                .extend(self.proposals.dry_run_edit(caller, edit).await?);
             return Ok(());
         }
         let id = self.proposals.edit(caller, edit).await?;
@@ -281,7 +287,7 @@ impl Releases {
 }
 
 /// Converts a release into a proposal edit.
-fn proposal(proposing: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
+fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
     let time = proposing.at_ms.map(|at_ms| ScheduledTime {
         at_ms,
         ..ScheduledTime::default()
@@ -304,7 +310,7 @@ fn proposal(proposing: ProposalOptions, reason: String, release: Release) -> Pro
         edit,
         steps: release.steps,
         resource: match release.form {
-            Form::Resource(put) => Some(put),
+            ReleaseEntryKind::Resource(put) => Some(put),
             _ => None,
         },
     }
@@ -329,9 +335,9 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
         }
         return Ok(reason);
     }
-    if reason.chars().count() > REASON_MAX {
+    if reason.chars().count() > REASON_LENGTH_MAX {
         return Err(Error::Invalid(format!(
-            "the message exceeds the maximum length of {REASON_MAX}"
+            "the message exceeds the maximum length of {REASON_LENGTH_MAX}"
         )));
     }
     if !reason.is_empty() {
@@ -350,12 +356,14 @@ struct RejectionContext {
 }
 
 impl RejectionContext {
-    fn of(release: &Release) -> RejectionContext {
+    fn from_release(release: &Release) -> RejectionContext {
         let (mut steps, mut resource) = (Vec::new(), String::new());
         match &release.form {
-            Form::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
-            Form::Resource(put) => resource = format!("{} {}", put.key.kind.as_str(), put.key.name),
-            Form::Plain | Form::Listed(_) => {}
+            ReleaseEntryKind::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
+            ReleaseEntryKind::Resource(put) => {
+                resource = format!("{} {}", put.key.kind.as_str(), put.key.name)
+            }
+            ReleaseEntryKind::Plain | ReleaseEntryKind::Listed(_) => {}
         }
         RejectionContext { steps, resource }
     }
@@ -370,19 +378,19 @@ impl RejectionContext {
             } => gray_error(error),
             Outcome::BatchRefused { position, reason } => {
                 let key = usize::try_from(position).ok().and_then(|at| self.steps.get(at));
-                let name = key.map(name).unwrap_or_default();
+                let name = key.map(config_display_name).unwrap_or_default();
                 Error::Conflict(format!("{name}: {reason}; nothing was changed"))
             }
             Outcome::ResourceRefused => Error::Conflict(format!(
                 "the {} is being modified by another request",
                 self.resource
             )),
-            other => unexpected(other),
+            other => unexpected_outcome_error(other),
         }
     }
 }
 
-fn name(key: &ConfigKey) -> String {
+fn config_display_name(key: &ConfigKey) -> String {
     format!("{}/{}", key.group(), key.data_id())
 }
 

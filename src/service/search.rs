@@ -11,20 +11,20 @@ const COMPILED_BYTES_MAX: usize = 4 << 20;
 
 /// A search pattern, with `*` as a wildcard.
 #[derive(Clone, Debug, Default)]
-pub struct SearchText {
+pub struct SearchPattern {
     /// The compiled pattern; `None` if everything matches.
     expression: Option<Regex>,
 }
 
-impl SearchText {
+impl SearchPattern {
     /// Creates a substring search. A blank pattern matches everything.
     ///
     /// # Errors
     /// The pattern is too long.
-    pub fn substring(text: &str) -> Result<SearchText> {
+    pub fn substring(text: &str) -> Result<SearchPattern> {
         let text = text.trim_matches('*');
         if text.trim().is_empty() {
-            return Ok(SearchText { expression: None });
+            return Ok(SearchPattern { expression: None });
         }
         compile(&wildcard_regex(text))
     }
@@ -33,9 +33,9 @@ impl SearchText {
     ///
     /// # Errors
     /// The pattern is too long.
-    pub fn exact(text: &str) -> Result<SearchText> {
+    pub fn exact(text: &str) -> Result<SearchPattern> {
         if text.trim().is_empty() {
-            return Ok(SearchText { expression: None });
+            return Ok(SearchPattern { expression: None });
         }
         compile(&format!(r"\A{}\z", wildcard_regex(text)))
     }
@@ -52,7 +52,7 @@ impl SearchText {
     }
 
     /// The first match in `text`; `None` if there is none or the pattern is blank.
-    pub fn first_in(&self, text: &str) -> Option<Range<usize>> {
+    pub fn find_first_match(&self, text: &str) -> Option<Range<usize>> {
         let found = self.expression.as_ref()?.find(text.as_bytes())?;
         Some(found.range())
     }
@@ -66,13 +66,13 @@ fn wildcard_regex(text: &str) -> String {
         .join("(?s:.*?)")
 }
 
-fn compile(expression: &str) -> Result<SearchText> {
+fn compile(expression: &str) -> Result<SearchPattern> {
     let compiled = RegexBuilder::new(expression)
         .case_insensitive(true)
         .size_limit(COMPILED_BYTES_MAX)
         .build();
     let compiled = compiled.map_err(|_| Error::Invalid("the search text is too long".to_owned()))?;
-    Ok(SearchText {
+    Ok(SearchPattern {
         expression: Some(compiled),
     })
 }
@@ -94,19 +94,26 @@ mod tests {
             (" ", "anything", true),
             ("b", "a", false),
         ] {
-            let found = SearchText::substring(text).expect("a short text").matches(name);
+            let found = SearchPattern::substring(text)
+                .expect("a short text")
+                .matches(name);
             assert_eq!(found, is_found, "{text:?} in {name:?}");
         }
-        let whole = |text| SearchText::exact(text).expect("a short text");
+        let whole = |text| SearchPattern::exact(text).expect("a short text");
         assert!(whole("A*C").matches("abc") && whole("ABC").matches("abc") && whole("").matches("abc"));
         assert!(!whole("ab").matches("abc") && !whole("b*").matches("abc"));
     }
 
     #[test]
     fn match_position_is_reported() {
-        let text = SearchText::substring("needle").expect("a short text");
-        assert_eq!(text.first_in("a NEEDLE"), Some(2..8));
-        assert_eq!(SearchText::substring("").expect("no text").first_in("a"), None);
-        assert!(SearchText::substring(&"x".repeat(1 << 20)).is_err());
+        let text = SearchPattern::substring("needle").expect("a short text");
+        assert_eq!(text.find_first_match("a NEEDLE"), Some(2..8));
+        assert_eq!(
+            SearchPattern::substring("")
+                .expect("no text")
+                .find_first_match("a"),
+            None
+        );
+        assert!(SearchPattern::substring(&"x".repeat(1 << 20)).is_err());
     }
 }

@@ -26,35 +26,35 @@ pub struct Services {
     /// Distributed locks.
     pub locks: locks::Locks,
     /// Imports, and sync with a remote registry.
-    pub migration: Migration,
+    pub migration: MigrationServices,
     /// Namespaces.
     pub namespaces: namespace::Namespaces,
     /// Services, their instances and their subscribers.
-    pub naming: Naming,
+    pub naming: NamingServices,
     /// This node, as clients and other nodes see it.
     pub node: Arc<ThisNode>,
     /// Backups, metrics and webhooks.
-    pub operation: Operation,
+    pub operation: OperationalServices,
     /// Config changes that are reviewed before they are published.
     pub proposals: Arc<proposals::Proposals>,
 }
 
 /// Services for migrating from another registry.
 #[derive(Debug)]
-pub struct Migration {
+pub struct MigrationServices {
     /// Sync with a remote registry.
-    pub follow: Arc<follow::Follow>,
+    pub follow: Arc<follow::RegistrySync>,
     /// The services that the sync reads and writes.
-    pub follower: Arc<follow::FollowerParts>,
+    pub follower: Arc<follow::SyncDependencies>,
     /// Server-side import jobs.
-    pub imports: imports::Jobs,
+    pub imports: imports::ImportJobs,
     /// Writes imported items.
     pub importer: Arc<imports::Importer>,
 }
 
 /// Service discovery.
 #[derive(Debug)]
-pub struct Naming {
+pub struct NamingServices {
     /// Names of services in DNS; `None` if this node has no DNS port.
     pub dns: Option<dns::Dns>,
     /// Health details of instances.
@@ -69,7 +69,7 @@ pub struct Naming {
 
 /// Operational services of a node.
 #[derive(Debug)]
-pub struct Operation {
+pub struct OperationalServices {
     /// Backups of this node.
     pub backups: Arc<backup::Backups>,
     /// Request counters.

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::access::Area;
+use super::access::ApiArea;
 use super::services::Services;
 use engine::discovery;
 
@@ -22,8 +22,8 @@ impl Services {
     /// `host:port` of the HTTP port of the member that is responsible for an HTTP client, given as `ip:port`. All nodes
     /// that are connected to the same members give the same result.
     pub async fn responsible_server(&self, client: &str) -> String {
-        let id = self.naming.registry.discovery.responsible_for_client(client);
-        self.cluster.http_address_of(id).await
+        let id = self.naming.registry.discovery.responsible_node_for_client(client);
+        self.cluster.member_http_address(id).await
     }
 
     /// Evaluates a probe. After a restart of all nodes, reads of the service registry are rejected for up to 15 s
@@ -31,7 +31,7 @@ impl Services {
     ///
     /// # Errors
     /// A message for operators that explains why the probe fails.
-    pub fn ready(&self, probe: Probe) -> Result<(), String> {
+    pub fn check_probe(&self, probe: Probe) -> Result<(), String> {
         match probe {
             Probe::Health => self.cluster.health()?,
             Probe::LoadBalancer | Probe::Pod => self.cluster.readiness()?,
@@ -43,7 +43,7 @@ impl Services {
         }
         self.naming
             .registry
-            .is_ready()
+            .check_readable()
             .map_err(|error| format!("the service registry is not ready yet: {error}"))
     }
 
@@ -63,11 +63,11 @@ impl Services {
             "startup_mode": if members > 1 { "cluster" } else { "standalone" },
             "function_mode": null,
             "server_port": self.node.http_port().to_string(),
-            "auth_enabled": self.access.requires_auth(Area::Applications).to_string(),
+            "auth_enabled": self.access.requires_auth(ApiArea::Applications).to_string(),
             "auth_system_type": "nacos",
             "auth_admin_request": self.access.needs_first_administrator().to_string(),
             "console_ui_enabled": "true",
-            "login_page_enabled": self.access.requires_auth(Area::Access).to_string(),
+            "login_page_enabled": self.access.requires_auth(ApiArea::Access).to_string(),
             "datasource_platform": "",
             "plugin_datasource_log_enabled": "false",
             "config_retention_days": "30",

@@ -7,8 +7,8 @@ use tokio::sync::Semaphore;
 use super::base::caller::Caller;
 use super::base::documents::Documents;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::unreadable;
-use super::base::shared::Shared;
+use super::base::outcome::table_read_error;
+use super::base::shared::SharedDependencies;
 use super::namespace::Namespaces;
 use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};
@@ -33,7 +33,7 @@ pub struct SyntaxChecker {
 
 impl SyntaxChecker {
     /// Creates the syntax checker.
-    pub fn new(shared: &Shared) -> SyntaxChecker {
+    pub fn new(shared: &SharedDependencies) -> SyntaxChecker {
         SyntaxChecker {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -55,7 +55,8 @@ impl SyntaxChecker {
     /// # Errors
     /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
-        self.log.require(Feature::SyntaxCheck, "the syntax check needs")?;
+        self.log
+            .require_feature(Feature::SyntaxCheck, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
@@ -92,7 +93,7 @@ impl SyntaxChecker {
             .map_err(|error| Error::Internal(error.to_string()))?;
         let Err(found) = checked else { return Ok(None) };
         let warning = found.to_string();
-        if mode == Mode::Refuse && !is_copy && !self.had_content(publish).await? {
+        if mode == Mode::Refuse && !is_copy && !self.is_previous_content(publish).await? {
             return Err(Error::Invalid(warning));
         }
         let message = &mut publish.authorship.message;
@@ -108,10 +109,10 @@ impl SyntaxChecker {
         let key = &publish.key;
         let is_encrypted =
             key.data_id().starts_with(ENCRYPTED_PREFIX) || !publish.encrypted_data_key.is_empty();
-        let Some(format) = Format::of(publish.kind, key.data_id()).filter(|_| !is_encrypted) else {
+        let Some(format) = Format::for_config(publish.kind, key.data_id()).filter(|_| !is_encrypted) else {
             return Ok(None);
         };
-        let mode = self.rules(&key.namespace_id())?.mode_of(key.data_id());
+        let mode = self.rules(&key.namespace_id())?.mode_for_data_id(key.data_id());
         if mode == Mode::Off {
             return Ok(None);
         }
@@ -125,15 +126,15 @@ impl SyntaxChecker {
 
     /// Whether the config has or had this content, in which case the publish is a rollback or changes only the
     /// description.
-    async fn had_content(&self, publish: &Publish) -> Result<bool> {
+    async fn is_previous_content(&self, publish: &Publish) -> Result<bool> {
         let (key, md5) = (publish.key.clone(), publish.md5);
         if self.state.get(&key).is_some_and(|entry| entry.md5 == md5) {
             return Ok(true);
         }
         let state = Arc::clone(&self.state);
-        let found = tokio::task::spawn_blocking(move || state.history_has(&key, md5)).await;
+        let found = tokio::task::spawn_blocking(move || state.history_contains_md5(&key, md5)).await;
         found
             .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(unreadable)
+            .map_err(table_read_error)
     }
 }

@@ -15,7 +15,7 @@ use engine::error::{Error, Result};
 
 /// The releases to revert.
 #[derive(Clone, Debug)]
-pub enum Target {
+pub enum UndoTarget {
     /// The releases with these IDs.
     Ids(BTreeSet<u64>),
     /// The latest release with this reason.
@@ -41,18 +41,18 @@ impl Services {
     /// has no such release. Changes made below feature level 4 belong to no release.
     ///
     /// # Errors
-    /// As [`Releases::make`](super::release::Releases::make). If an undo needs several log entries, the first ones may
+    /// As [`Releases::execute`](super::release::Releases::execute). If an undo needs several log entries, the first ones may
     /// have been committed; it can be retried.
     pub async fn undo(
         self: &Arc<Self>,
         caller: &Caller,
         namespace: Option<NamespaceId>,
-        target: Target,
+        target: UndoTarget,
     ) -> Result<Option<UndoResult>> {
         let releases = &self.configs.releases;
         self.configs
             .log
-            .require(Feature::ReleaseIds, "release IDs need")?;
+            .require_feature(Feature::ReleaseIds, "release IDs need")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =
@@ -72,12 +72,12 @@ impl Services {
             let mut asking = caller.clone();
             asking.routing.is_dry_run = true;
             for part in &parts {
-                releases.make(&asking, part.clone()).await?;
+                releases.execute(&asking, part.clone()).await?;
             }
         }
         (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.routing.is_dry_run);
         for part in parts {
-            undone.released.add(releases.make(&caller, part).await?);
+            undone.released.add(releases.execute(&caller, part).await?);
         }
         Ok(Some(undone))
     }
@@ -86,14 +86,14 @@ impl Services {
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
-        target: Target,
+        target: UndoTarget,
     ) -> Result<(Vec<Release>, UndoResult)> {
         let ids = match target {
-            Target::Ids(ids) => ids,
-            Target::Reason(reason) => {
-                let of_resources = self.ai.resources.with_reason(namespace, &reason)?;
+            UndoTarget::Ids(ids) => ids,
+            UndoTarget::Reason(reason) => {
+                let of_resources = self.ai.resources.releases_with_reason(namespace, &reason)?;
                 self.configs
-                    .last_with_reason(caller, namespace, &reason, of_resources)?
+                    .latest_releases_with_reason(caller, namespace, &reason, of_resources)?
             }
         };
         // Changes made before release IDs existed have the ID 0.

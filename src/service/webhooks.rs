@@ -19,11 +19,11 @@ mod delivery;
 mod filter;
 mod format;
 mod hook;
+mod localization;
 mod message;
 mod monitor;
 mod rate_limit;
 mod sender;
-mod sentences;
 
 use std::sync::Arc;
 
@@ -32,26 +32,26 @@ use rand::RngExt as _;
 use serde::Serialize;
 use tokio::sync::Notify;
 
-use self::alerts::Findings;
-pub use self::attempts::Attempt;
-use self::attempts::Attempts;
+use self::alerts::AlertCheckResult;
+pub use self::attempts::DeliveryAttempt;
+use self::attempts::DeliveryAttemptLog;
 pub use self::delivery::deliver;
-pub use self::filter::{Filter, Kind};
+pub use self::filter::{WebhookEventKind, WebhookFilter};
 pub use self::format::Format;
-use self::hook::Progress;
+use self::hook::DeliveryPosition;
 pub use self::hook::{Hook, HookChange};
-pub use self::monitor::Monitor;
+pub use self::localization::Language;
+pub use self::monitor::AlertMonitor;
 pub(super) use self::monitor::local_alerts;
 use self::rate_limit::WebhookRateLimiter;
 use self::sender::Sender;
-pub use self::sender::{Egress, ReceiverResponse};
-pub use self::sentences::Language;
+pub use self::sender::{EgressSettings, ReceiverResponse};
 use super::base::caller::Caller;
 use super::base::documents::{self, ATTEMPTS_MAX, Documents};
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::outcome::unreadable;
-use super::base::shared::Shared;
+use super::base::outcome::table_read_error;
+use super::base::shared::SharedDependencies;
 use super::peer_queries::PeerQuerier;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
@@ -67,25 +67,25 @@ pub struct Webhooks {
     log: ReplicatedLog,
     state: Arc<Reader>,
     documents: Documents,
-    wakeups: Arc<Wakeups>,
+    wakeups: Arc<WebhookWaker>,
     node: Arc<ThisNode>,
     others: PeerQuerier,
-    egress: Egress,
+    egress: EgressSettings,
     pace: WebhookRateLimiter,
-    pub(super) attempts: Attempts,
+    pub(super) attempts: DeliveryAttemptLog,
     /// The current alerts; `None` before the leader's first check.
-    findings: ArcSwapOption<Findings>,
+    findings: ArcSwapOption<AlertCheckResult>,
 }
 
 /// Wakes the tasks of the hooks when a hook has changed.
 #[derive(Debug, Default)]
-pub struct Wakeups(Notify);
+pub struct WebhookWaker(Notify);
 
-impl Wakeups {
+impl WebhookWaker {
     /// Wakes the webhook tasks if a hook has changed. Called on the applier's thread.
     pub fn on_change(&self, events: &[Event]) {
         let is_of_hooks = |event: &Event| match event {
-            Event::NamingSwitched { name, .. } => StoredKind::of_switch(name) == StoredKind::Webhook,
+            Event::NamingSwitched { name, .. } => StoredKind::from_switch_name(name) == StoredKind::Webhook,
             event => matches!(event, Event::Reloaded { .. }),
         };
         if events.iter().any(is_of_hooks) {
@@ -111,7 +111,7 @@ pub struct HookStatus {
     pub language: Language,
     /// The events that the hook subscribes to.
     #[serde(flatten)]
-    pub filter: Filter,
+    pub filter: WebhookFilter,
     /// Whether the hook is enabled.
     pub is_on: bool,
     /// Time since which deliveries have been failing, as Unix time in milliseconds.
@@ -128,7 +128,7 @@ pub struct HookStatus {
 
 impl Webhooks {
     /// Creates the webhook service. `wakeups` must be notified of changes of the state.
-    pub fn new(shared: &Shared, wakeups: Arc<Wakeups>, egress: Egress) -> Webhooks {
+    pub fn new(shared: &SharedDependencies, wakeups: Arc<WebhookWaker>, egress: EgressSettings) -> Webhooks {
         Webhooks {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -138,7 +138,7 @@ impl Webhooks {
             others: shared.others.clone(),
             egress,
             pace: WebhookRateLimiter::default(),
-            attempts: Attempts::default(),
+            attempts: DeliveryAttemptLog::default(),
             findings: ArcSwapOption::empty(),
         }
     }
@@ -148,7 +148,11 @@ impl Webhooks {
     /// # Errors
     /// The tables cannot be read.
     pub fn all(&self) -> Result<Vec<HookStatus>> {
-        let end = self.state.audit_since(u64::MAX, 0).map_err(unreadable)?.next;
+        let end = self
+            .state
+            .audit_rows_from_number(u64::MAX, 0)
+            .map_err(table_read_error)?
+            .next;
         Ok(self.statuses(end).collect())
     }
 
@@ -156,11 +160,11 @@ impl Webhooks {
         (1..=HOOKS_MAX).filter_map(move |number| {
             let hook = self.hook(number).transpose()?;
             let progress = hook.clone().and_then(|_| self.progress(number));
-            let progress = progress.unwrap_or_else(|error| Progress {
+            let progress = progress.unwrap_or_else(|error| DeliveryPosition {
                 next: end,
                 error: error.to_string(),
                 is_stopped: true,
-                ..Progress::default()
+                ..DeliveryPosition::default()
             });
             let hook = hook.unwrap_or_else(|_| Hook {
                 name: number.to_string(),
@@ -213,8 +217,11 @@ impl Webhooks {
         self.hook(number)?.ok_or_else(|| hook_not_found(number))
     }
 
-    fn progress(&self, number: u32) -> Result<Progress> {
-        Ok(self.documents.get::<Progress>(&number)?.unwrap_or_default())
+    fn progress(&self, number: u32) -> Result<DeliveryPosition> {
+        Ok(self
+            .documents
+            .get::<DeliveryPosition>(&number)?
+            .unwrap_or_default())
     }
 
     /// Adds a hook, which is notified of changes from now on. Returns its number and its secret, which is shown only
@@ -224,9 +231,9 @@ impl Webhooks {
     /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
     /// write.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
-        self.log.require(Feature::Webhooks, "webhooks need")?;
+        self.log.require_feature(Feature::Webhooks, "webhooks need")?;
         if change.url.is_none() {
-            return Err(Error::missing("url"));
+            return Err(Error::missing_parameter("url"));
         }
         let id: u64 = rand::rng().random();
         let new = Hook {
@@ -234,7 +241,7 @@ impl Webhooks {
             is_on: true,
             ..Hook::default()
         };
-        let mut hook = self.changed(new, &change)?;
+        let mut hook = self.apply_change(new, &change)?;
         if hook.form == Format::Plain && hook.secret.is_empty() {
             hook.secret = sender::new_secret(rand::rng().random());
         }
@@ -242,8 +249,8 @@ impl Webhooks {
             // Read the position while the hook number is still free, so that if another hook takes the number first,
             // this position skips none of its changes.
             let end = self.next_change_number().await?;
-            let (number, position, free) = self.free_number()?;
-            let start = Progress::starting_at(end, &position);
+            let (number, position, free) = self.find_free_hook_number()?;
+            let start = DeliveryPosition::restart_from_row(end, &position);
             if self.documents.replace(caller, &position, Some(&start)).await?
                 && self.documents.replace(caller, &free, Some(&hook)).await?
             {
@@ -254,21 +261,25 @@ impl Webhooks {
     }
 
     /// The lowest unused hook number, and the documents of its position and its hook.
-    fn free_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
+    fn find_free_hook_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
         let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
         let number =
             free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
-        Ok((number, all.get::<Progress>(&number), all.get::<Hook>(&number)))
+        Ok((
+            number,
+            all.get::<DeliveryPosition>(&number),
+            all.get::<Hook>(&number),
+        ))
     }
 
     /// Validates a change and returns the changed hook.
-    fn changed(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
+    fn apply_change(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log
-                .require(Feature::WebhookLanguages, "webhooks in Chinese need")?;
+                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese need")?;
         }
-        hook.change(change.clone())?;
+        hook.apply_change(change.clone())?;
         if change.url.is_some() {
             hook.check_address(&self.egress.guard)?;
         }
@@ -278,27 +289,29 @@ impl Webhooks {
     /// The audit log row number that the next change will have.
     async fn next_change_number(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
-        let end = tokio::task::spawn_blocking(move || state.audit_since(u64::MAX, 0)).await;
+        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_number(u64::MAX, 0)).await;
         let end = end.map_err(|error| Error::Internal(error.to_string()))?;
-        Ok(end.map_err(unreadable)?.next)
+        Ok(end.map_err(table_read_error)?.next)
     }
 
     /// Changes a hook.
     ///
     /// # Errors
     /// There is no hook with this number, or a value is invalid; otherwise as for any write.
-    pub async fn change(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
+    pub async fn update(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
         let before = self.require_hook(number)?;
         let was_on = before.is_on;
-        if self.changed(before, &change)?.is_on && !was_on {
+        if self.apply_change(before, &change)?.is_on && !was_on {
             // Changes that were made while the hook was disabled are not sent.
             let end = self.next_change_number().await?;
-            let start = |seen: &DocumentSnapshot| Ok(Some(Progress::starting_at(end, seen)));
-            self.documents.update::<Progress>(caller, &number, start).await?;
+            let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryPosition::restart_from_row(end, seen)));
+            self.documents
+                .update::<DeliveryPosition>(caller, &number, start)
+                .await?;
         }
         let changed = |seen: &DocumentSnapshot| {
-            let hook = documents::value(seen)?.ok_or_else(|| hook_not_found(number))?;
-            self.changed(hook, &change).map(Some)
+            let hook = documents::parse_document(seen)?.ok_or_else(|| hook_not_found(number))?;
+            self.apply_change(hook, &change).map(Some)
         };
         self.documents.update::<Hook>(caller, &number, changed).await
     }
@@ -325,34 +338,36 @@ impl Webhooks {
         self.require_hook(number)?;
         let end = self.next_change_number().await?;
         let resumed = |seen: &DocumentSnapshot| {
-            let (next, missed) = match (documents::value::<Progress>(seen), skips) {
+            let (next, missed) = match (documents::parse_document::<DeliveryPosition>(seen), skips) {
                 (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
                 (Ok(Some(before)), false) => (before.next, before.missed),
                 (Err(error), false) => return Err(error),
                 (Ok(None) | Err(_), _) => (end, 0),
             };
-            Ok(Some(Progress {
+            Ok(Some(DeliveryPosition {
                 missed,
-                ..Progress::starting_at(next, seen)
+                ..DeliveryPosition::restart_from_row(next, seen)
             }))
         };
-        self.documents.update::<Progress>(caller, &number, resumed).await
+        self.documents
+            .update::<DeliveryPosition>(caller, &number, resumed)
+            .await
     }
 
     /// Sends a test message, and returns the response of the receiver.
     ///
     /// # Errors
     /// There is no hook with this number. An unresponsive receiver is not an error.
-    pub async fn test(&self, number: u32) -> Result<ReceiverResponse> {
+    pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
         let hook = self.require_hook(number)?;
-        let message = message::test(&self.node, clock::wall_ms());
-        self.pace.count(&hook, clock::now());
+        let message = message::test_message(&self.node, clock::wall_ms());
+        self.pace.record_test_message(&hook, clock::now());
         Ok(Sender::new(&hook, &self.egress).send(&message).await)
     }
 
-    pub(super) fn render(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut Page) {
         let stopped = self.statuses(0).filter(|hook| hook.is_on && hook.is_stopped);
-        page.count(&names::WEBHOOKS_STOPPED, &[], stopped.count() as u64);
+        page.add_integer(&names::WEBHOOKS_STOPPED, &[], stopped.count() as u64);
     }
 }
 

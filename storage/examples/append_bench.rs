@@ -19,18 +19,18 @@ use raft::{
     Checksum, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Member, NodeId, Persist, Term,
     Token,
 };
-use storage::{ClusterId, Completion, DataDir, Options, codec};
+use storage::{ClusterId, DataDir, Options, WriterEvent, codec};
 
 const PAYLOAD_BYTES: usize = 256;
 
 /// Number of rounds per mode and batch size.
 const ROUNDS: usize = 2;
 
-type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
+type BenchResult<T> = Result<T, Box<dyn std::error::Error>>;
 
-fn main() -> Outcome<()> {
+fn main() -> BenchResult<()> {
     let mut arguments = std::env::args().skip(1);
-    let folder = arguments
+    let dir = arguments
         .next()
         .map_or_else(|| PathBuf::from("append_bench.data"), PathBuf::from);
     let seconds = arguments.next().map_or(Ok(2), |text| text.parse())?;
@@ -42,15 +42,15 @@ fn main() -> Outcome<()> {
     }
     println!(
         "{PAYLOAD_BYTES} B entries, {seconds} s each, in {}",
-        folder.display()
+        dir.display()
     );
     println!("mode    batch   entries/s    syncs/s   CPU us/entry   RSS MiB");
     for batch in batches {
         let mut cost = [f64::INFINITY; 2];
         for round in 0..2 * ROUNDS {
-            let _ = std::fs::remove_dir_all(&folder);
+            let _ = std::fs::remove_dir_all(&dir);
             let mode = [Mode::Writer, Mode::Fjall][round % 2];
-            let spent = run(&folder, mode, batch, Duration::from_secs(seconds))?;
+            let spent = run(&dir, mode, batch, Duration::from_secs(seconds))?;
             cost[round % 2] = cost[round % 2].min(spent);
         }
         println!(
@@ -58,7 +58,7 @@ fn main() -> Outcome<()> {
             cost[0] / cost[1]
         );
     }
-    std::fs::remove_dir_all(&folder)?;
+    std::fs::remove_dir_all(&dir)?;
     Ok(())
 }
 
@@ -71,16 +71,18 @@ enum Mode {
 }
 
 /// Runs one round. Returns the CPU time per entry, in microseconds.
-fn run(dir: &Path, mode: Mode, batch: usize, duration: Duration) -> Outcome<f64> {
+fn run(dir: &Path, mode: Mode, batch: usize, duration: Duration) -> BenchResult<f64> {
     let (mut append, mut last) = match mode {
-        Mode::Writer => writer(dir)?,
+        Mode::Writer => log_writer_appender(dir)?,
         Mode::Fjall => fjall_baseline(dir)?,
     };
     let payload = Bytes::from(vec![0x5a; PAYLOAD_BYTES]);
     let (started, cpu) = (Instant::now(), cpu_time()?);
     let (mut entries, mut syncs) = (0u64, 0u64);
     while started.elapsed() < duration {
-        let batch = (0..batch).map(|_| next(&mut last, &payload)).collect::<Vec<_>>();
+        let batch = (0..batch)
+            .map(|_| next_entry(&mut last, &payload))
+            .collect::<Vec<_>>();
         entries += batch.len() as u64;
         syncs += 1;
         append(batch)?;
@@ -100,14 +102,14 @@ fn run(dir: &Path, mode: Mode, batch: usize, duration: Duration) -> Outcome<f64>
     Ok(cost)
 }
 
-type Append = Box<dyn FnMut(Vec<Entry>) -> Outcome<()>>;
+type AppendFn = Box<dyn FnMut(Vec<Entry>) -> BenchResult<()>>;
 
-fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
-    form(dir)?;
+fn log_writer_appender(dir: &Path) -> BenchResult<(AppendFn, (EntryId, Checksum))> {
+    init_data_dir(dir)?;
     let opened = DataDir::open(dir)?.start(Options::default())?;
     let (done, completions) = mpsc::channel();
     let handle = opened.writer.start(move |completion| {
-        if let Completion::Persisted { token, .. } = completion {
+        if let WriterEvent::Persisted { token, .. } = completion {
             let _ = done.send(token);
         }
     })?;
@@ -127,7 +129,7 @@ fn writer(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
 }
 
 /// The baseline: fjall with the settings and keyspaces of the log, but without the log writer.
-fn fjall_baseline(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
+fn fjall_baseline(dir: &Path) -> BenchResult<(AppendFn, (EntryId, Checksum))> {
     let db = fjall::Database::builder(dir)
         .journal_compression(fjall::CompressionType::None)
         .max_journaling_size(64 << 20)
@@ -151,7 +153,7 @@ fn fjall_baseline(dir: &Path) -> Outcome<(Append, (EntryId, Checksum))> {
     Ok((Box::new(append), Default::default()))
 }
 
-fn next(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
+fn next_entry(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
     let id = EntryId {
         term: Term(1),
         index: Index(last.0.index.0 + 1),
@@ -161,11 +163,11 @@ fn next(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
     entry
 }
 
-fn form(dir: &Path) -> Result<(), storage::OpenError> {
-    let mut folder = DataDir::open(dir)?;
+fn init_data_dir(dir: &Path) -> Result<(), storage::OpenError> {
+    let mut directory = DataDir::open(dir)?;
     let id = NodeId(1);
     let incarnation = Incarnation(1);
-    folder.begin(id, incarnation, None)?;
+    directory.begin_init(id, incarnation, None)?;
     let member = Member {
         id,
         incarnation,
@@ -176,7 +178,7 @@ fn form(dir: &Path) -> Result<(), storage::OpenError> {
         voters: [id].into(),
         outgoing: Default::default(),
     };
-    folder.finish(ClusterId(1), Some(&configuration))
+    directory.finish_init(ClusterId(1), Some(&configuration))
 }
 
 /// User and system time of all threads of this process.

@@ -12,8 +12,8 @@ pub(crate) fn coalesce_acknowledgements(
         let covered = kept.last_mut().filter(|(before_to, before)| {
             *before_to == to && before.sender == message.sender && before.term == message.term
         });
-        match covered.map(|(_, before)| (accepted(before), before)) {
-            Some((Some(before_matched), before)) if let Some(matched) = accepted(&message) => {
+        match covered.map(|(_, before)| (accepted_index(before), before)) {
+            Some((Some(before_matched), before)) if let Some(matched) = accepted_index(&message) => {
                 if matched > before_matched {
                     *before = message;
                 }
@@ -24,7 +24,7 @@ pub(crate) fn coalesce_acknowledgements(
     kept
 }
 
-fn accepted(message: &Message) -> Option<Index> {
+fn accepted_index(message: &Message) -> Option<Index> {
     match message.body {
         Body::AppendReply(AppendReply::Accepted { matched }) => Some(matched),
         _ => None,
@@ -44,14 +44,14 @@ mod tests {
                 incarnation: Incarnation(1),
                 boot: Boot(1),
                 suspicion: None,
-                space: raft::Space::default(),
+                space: raft::DiskSpaceLevel::default(),
             },
             term: Term(term),
             body: Body::AppendReply(reply),
         }
     }
 
-    fn matched(term: u64, index: u64) -> Message {
+    fn accepted_reply(term: u64, index: u64) -> Message {
         reply(
             term,
             AppendReply::Accepted {
@@ -70,20 +70,20 @@ mod tests {
             },
         );
         let sent = [
-            (NodeId(1), matched(1, 5)),
-            (NodeId(1), matched(1, 7)),
-            (NodeId(1), matched(1, 6)),
+            (NodeId(1), accepted_reply(1, 5)),
+            (NodeId(1), accepted_reply(1, 7)),
+            (NodeId(1), accepted_reply(1, 6)),
             (NodeId(1), refused.clone()),
-            (NodeId(1), matched(1, 8)),
-            (NodeId(1), matched(2, 8)),
-            (NodeId(3), matched(2, 9)),
+            (NodeId(1), accepted_reply(1, 8)),
+            (NodeId(1), accepted_reply(2, 8)),
+            (NodeId(3), accepted_reply(2, 9)),
         ];
         let left = [
-            (NodeId(1), matched(1, 7)),
+            (NodeId(1), accepted_reply(1, 7)),
             (NodeId(1), refused),
-            (NodeId(1), matched(1, 8)),
-            (NodeId(1), matched(2, 8)),
-            (NodeId(3), matched(2, 9)),
+            (NodeId(1), accepted_reply(1, 8)),
+            (NodeId(1), accepted_reply(2, 8)),
+            (NodeId(3), accepted_reply(2, 9)),
         ];
         assert_eq!(coalesce_acknowledgements(sent.into_iter()), left);
     }

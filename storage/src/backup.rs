@@ -27,7 +27,7 @@ use crate::error::{OpenError, StorageError};
 use crate::snapshot::{SnapshotStream, SnapshotWriter, StreamError};
 use crate::table::{Table, TablesView};
 
-pub use restore::{NewNode, check, restore};
+pub use restore::{NewNode, check_restore_target, restore};
 
 const MAGIC: &[u8; 8] = b"rnacosBK";
 const VERSION: u32 = 1;
@@ -55,13 +55,13 @@ pub fn write(
     let crc = crc32fast::hash(&head);
     head.put_u32_le(crc);
     out.write_all(&head)?;
-    let mut writer = SnapshotWriter::new(out, view.applied(), configuration)?;
+    let mut writer = SnapshotWriter::new(out, view.applied_position(), configuration)?;
     for row in view.all_user_rows() {
         let (key, value) = row.map_err(io::Error::other)?;
         if let Some((table, rest)) = key.split_first()
             && let Some(value) = kept(Table(*table), rest, value)?
         {
-            writer.row(&key, &value)?;
+            writer.write_row(&key, &value)?;
         }
     }
     let (mut out, _, _) = writer.finish()?;
@@ -169,7 +169,7 @@ impl BackupFile {
     pub fn rows(&self) -> Result<impl Iterator<Item = Result<Row, OpenError>> + '_, OpenError> {
         let (stream, _) = self.stream()?;
         Ok(stream.map(|row| {
-            let (key, value) = row.map_err(|error| self.error(error))?;
+            let (key, value) = row.map_err(|error| self.to_open_error(error))?;
             // The stream only returns keys that begin with the table's byte.
             let table = Table(key.first().copied().unwrap_or_default());
             Ok((table, key.slice(1.min(key.len())..), value))
@@ -188,12 +188,13 @@ impl BackupFile {
             file,
             read_bytes: self.read_bytes(),
         };
-        let stream = SnapshotStream::new(BufReader::new(reader), left).map_err(|error| self.error(error))?;
-        let point = stream.point();
+        let stream =
+            SnapshotStream::new(BufReader::new(reader), left).map_err(|error| self.to_open_error(error))?;
+        let point = stream.log_position();
         Ok((stream, point))
     }
 
-    fn error(&self, error: StreamError) -> OpenError {
+    fn to_open_error(&self, error: StreamError) -> OpenError {
         match error {
             StreamError::Damaged(reason) => OpenError::Backup {
                 path: self.path.clone(),

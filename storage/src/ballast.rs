@@ -15,7 +15,7 @@ use crate::platform;
 const BALLAST_BYTES: u64 = 4 << 20;
 
 /// Space that is released in addition to the size of a write, for file system metadata.
-const SLICE_BYTES: u64 = 64 << 10;
+const RELEASE_MARGIN_BYTES: u64 = 64 << 10;
 
 /// The ballast file and its state.
 pub(crate) struct Ballast {
@@ -44,7 +44,7 @@ impl Ballast {
         match self.file().and_then(allocate) {
             Ok(()) => self.bytes = BALLAST_BYTES,
             Err(error) => {
-                self.is_impossible = !crate::space::is_full(&error);
+                self.is_impossible = !crate::space::is_disk_full_error(&error);
                 tracing::debug!(path = %self.path.display(), %error, "failed to reserve disk space");
             }
         }
@@ -53,10 +53,13 @@ impl Ballast {
     /// Releases space for a write of this size, if the volume has too little and the file has enough. Returns whether
     /// there is enough free space.
     pub(crate) fn release_for_write(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
-        if free_bytes >= write_bytes + SLICE_BYTES / 2 {
+        if free_bytes >= write_bytes + RELEASE_MARGIN_BYTES / 2 {
             return true;
         }
-        let Some(rest) = self.bytes.checked_sub(write_bytes + SLICE_BYTES - free_bytes) else {
+        let Some(rest) = self
+            .bytes
+            .checked_sub(write_bytes + RELEASE_MARGIN_BYTES - free_bytes)
+        else {
             return false;
         };
         match self.file().and_then(|file| file.set_len(rest)) {
@@ -97,7 +100,7 @@ mod tests {
         );
         assert_eq!(size(), BALLAST_BYTES);
         assert!(ballast.release_for_write(0, 100));
-        assert_eq!(size(), BALLAST_BYTES - SLICE_BYTES - 100);
+        assert_eq!(size(), BALLAST_BYTES - RELEASE_MARGIN_BYTES - 100);
         let mut ballast = Ballast::open(path.clone());
         ballast.fill();
         assert_eq!(size(), BALLAST_BYTES);

@@ -26,8 +26,8 @@ impl DatabaseError {
     /// The suggested remedy for the operator.
     pub(crate) fn remedy(&self) -> &'static str {
         match self.cause() {
-            Some(cause) => remedy_for(cause),
-            None if self.is_out_of_file_descriptors() => RAISE_OPEN_FILE_LIMIT,
+            Some(cause) => os_error_remedy(cause),
+            None if self.is_out_of_file_descriptors() => REMEDY_RAISE_OPEN_FILE_LIMIT,
             None => "run `rnacos recover inspect` while the node is stopped, and check the disk",
         }
     }
@@ -72,12 +72,12 @@ impl Error for DatabaseError {
 }
 
 /// The suggested remedy for an OS error.
-pub(crate) fn remedy_for(error: &io::Error) -> &'static str {
+pub(crate) fn os_error_remedy(error: &io::Error) -> &'static str {
     if error.raw_os_error().is_none() {
-        return CHECK_DISK;
+        return REMEDY_CHECK_DISK;
     }
-    match (platform::exhausted_limit(error), error.kind()) {
-        (Some(FileLimit::Process), _) => RAISE_OPEN_FILE_LIMIT,
+    match (platform::exhausted_file_limit(error), error.kind()) {
+        (Some(FileLimit::Process), _) => REMEDY_RAISE_OPEN_FILE_LIMIT,
         (Some(FileLimit::Machine), _) => "raise the system-wide open file limit (fs.file-max)",
         (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the user that runs the server",
         (None, ErrorKind::StorageFull) => "free up space on the volume",
@@ -92,12 +92,12 @@ pub(crate) fn remedy_for(error: &io::Error) -> &'static str {
         (None, ErrorKind::OutOfMemory | ErrorKind::WouldBlock) => {
             "give the process more memory, or raise its thread limit (TasksMax= for systemd)"
         }
-        _ => CHECK_DISK,
+        _ => REMEDY_CHECK_DISK,
     }
 }
 
-const CHECK_DISK: &str = "check the disk";
-const RAISE_OPEN_FILE_LIMIT: &str =
+const REMEDY_CHECK_DISK: &str = "check the disk";
+const REMEDY_RAISE_OPEN_FILE_LIMIT: &str =
     "raise the open file limit (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
 
 #[cfg(test)]

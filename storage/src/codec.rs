@@ -102,7 +102,7 @@ pub fn decode(bytes: &Bytes) -> Result<(Entry, usize), CodecError> {
             need: end,
         });
     }
-    let entry = head.entry(bytes.slice(HEADER_BYTES..end));
+    let entry = head.into_entry(bytes.slice(HEADER_BYTES..end));
     if !entry.is_intact() {
         return Err(CodecError::Checksum(entry.id.index));
     }
@@ -122,7 +122,7 @@ pub fn decode_slice(bytes: &[u8]) -> Result<(Entry, usize), CodecError> {
             need: end,
         });
     };
-    let entry = head.entry(Bytes::copy_from_slice(payload));
+    let entry = head.into_entry(Bytes::copy_from_slice(payload));
     if !entry.is_intact() {
         return Err(CodecError::Checksum(entry.id.index));
     }
@@ -170,7 +170,7 @@ impl RecordHeader {
         })
     }
 
-    fn entry(self, payload: Bytes) -> Entry {
+    fn into_entry(self, payload: Bytes) -> Entry {
         Entry {
             id: self.id,
             kind: self.kind,

@@ -15,9 +15,9 @@ use raft::{
 use crate::dir::{self, DataDirLock, FORMAT_VERSION, Format, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
-use crate::hard_state::{BaseRecord, HardStateRecord};
+use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal;
-use crate::log::{Wal, WalChange, base_of};
+use crate::log::{Wal, WalChange, entry_position};
 use crate::mark::{Mark, MarkFile, Slots};
 use crate::open::{self, OpenMode};
 use crate::space::{DiskBudget, statvfs};
@@ -30,13 +30,13 @@ pub(crate) struct InitialContents {
     /// First entry of a new cluster.
     pub(crate) first: Option<Entry>,
     /// The entry before the beginning of the log.
-    pub(crate) base: BaseRecord,
+    pub(crate) base: CompactionRecord,
 }
 
 impl InitialContents {
     /// Last entry that is initially synced and committed.
     fn last(&self) -> LogBase {
-        self.first.as_ref().map_or(self.base.base, base_of)
+        self.first.as_ref().map_or(self.base.base, entry_position)
     }
 }
 
@@ -57,7 +57,7 @@ pub struct DataDir {
 pub enum InitStage {
     /// The directory is empty. The node must decide whether to bootstrap a cluster or to join one.
     Empty,
-    /// The identity of the node is recorded. [`DataDir::finish`] completes the initialization.
+    /// The identity of the node is recorded. [`DataDir::finish_init`] completes the initialization.
     Begun {
         /// ID of the node.
         node_id: NodeId,
@@ -77,14 +77,14 @@ impl DataDir {
     /// The directory is in use or unreadable, belongs to r-nacos or to a newer version, or contains unknown data. Each
     /// message says what to do.
     pub fn open(dir: impl AsRef<Path>) -> Result<DataDir, OpenError> {
-        DataDir::open_with(dir, Faults::default())
+        DataDir::open_with_faults(dir, Faults::default())
     }
 
     /// Like [`DataDir::open`], with failures injected by a test.
     ///
     /// # Errors
     /// As [`DataDir::open`].
-    pub fn open_with(dir: impl AsRef<Path>, faults: Faults) -> Result<DataDir, OpenError> {
+    pub fn open_with_faults(dir: impl AsRef<Path>, faults: Faults) -> Result<DataDir, OpenError> {
         let paths = Paths {
             root: dir.as_ref().to_owned(),
         };
@@ -94,7 +94,7 @@ impl DataDir {
         })?;
         dir::reject_foreign_files(&paths)?;
         let lock = DataDirLock::take(&paths)?;
-        DataDir::locked(paths, lock, faults)
+        DataDir::from_locked_directory(paths, lock, faults)
     }
 
     /// Like [`DataDir::open`], for read-only access. Works on volumes that are mounted read-only.
@@ -106,12 +106,12 @@ impl DataDir {
             root: dir.as_ref().to_owned(),
         };
         dir::reject_foreign_files(&paths)?;
-        let lock = DataDirLock::take_read_only(&paths)?;
-        DataDir::locked(paths, lock, Faults::default())
+        let lock = DataDirLock::acquire_read_only(&paths)?;
+        DataDir::from_locked_directory(paths, lock, Faults::default())
     }
 
-    fn locked(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
-        if dir::exists(&paths.restoring())? {
+    fn from_locked_directory(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
+        if dir::exists(&paths.restore_marker_file())? {
             return Err(OpenError::RestoreUnfinished { folder: paths.root });
         }
         DataDir::read(paths, lock, faults)
@@ -119,7 +119,7 @@ impl DataDir {
 
     /// Determines the owner of the directory from its files.
     pub(crate) fn read(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
-        let slots = Slots::read(&paths.mark())?;
+        let slots = Slots::read(&paths.mark_file())?;
         let has_started = matches!(slots, Slots::Read { mark, .. } if mark.boot.0 > 0);
         let format = match Format::load(&paths) {
             Err(OpenError::FormatDamaged { .. }) if has_started => None,
@@ -162,16 +162,16 @@ impl DataDir {
     ///
     /// # Errors
     /// The directory is in another stage, or the disk failed.
-    pub fn begin(
+    pub fn begin_init(
         &mut self,
         node_id: NodeId,
         incarnation: Incarnation,
         cluster_id: Option<ClusterId>,
     ) -> Result<(), OpenError> {
         if self.stage()? != InitStage::Empty {
-            return Err(self.wrong_stage("empty"));
+            return Err(self.wrong_stage_error("empty"));
         }
-        for leftover in [self.paths.wal(), self.paths.state(), self.paths.mark()] {
+        for leftover in [self.paths.wal(), self.paths.state(), self.paths.mark_file()] {
             dir::move_to_quarantine(&self.paths, &leftover)?;
         }
         let mark = Mark {
@@ -180,9 +180,9 @@ impl DataDir {
             incarnation,
             ..Mark::default()
         };
-        MarkFile::create(&self.paths.mark(), mark, &self.faults)?;
-        self.slots = Slots::read(&self.paths.mark())?;
-        self.fault(FailPoint::FormationMark)
+        MarkFile::create(&self.paths.mark_file(), mark, &self.faults)?;
+        self.slots = Slots::read(&self.paths.mark_file())?;
+        self.check_failpoint(FailPoint::FormationMark)
     }
 
     /// Creates `wal/`, `state/` and finally the FORMAT file. A bootstrap node provides the first membership, which
@@ -190,7 +190,7 @@ impl DataDir {
     ///
     /// # Errors
     /// The directory is in another stage or contains unexpected data, or the disk failed.
-    pub fn finish(
+    pub fn finish_init(
         &mut self,
         cluster_id: ClusterId,
         founding: Option<&Configuration>,
@@ -200,11 +200,11 @@ impl DataDir {
             ..InitialContents::default()
         };
         let memberships = founding.map(|configuration| (Index(1), configuration.clone()));
-        self.complete(cluster_id, &beginning, memberships.as_slice(), |_| Ok(()))
+        self.finish_init_with_contents(cluster_id, &beginning, memberships.as_slice(), |_| Ok(()))
     }
 
-    /// Like [`DataDir::finish`], for any initial contents. `fill` writes the initial rows of the state tables.
-    pub(crate) fn complete(
+    /// Like [`DataDir::finish_init`], for any initial contents. `fill` writes the initial rows of the state tables.
+    pub(crate) fn finish_init_with_contents(
         &mut self,
         cluster_id: ClusterId,
         beginning: &InitialContents,
@@ -215,30 +215,30 @@ impl DataDir {
             node_id, incarnation, ..
         } = self.stage()?
         else {
-            return Err(self.wrong_stage("begun"));
+            return Err(self.wrong_stage_error("begun"));
         };
         self.reject_existing_data()?;
         for leftover in [self.paths.wal(), self.paths.state()] {
             dir::move_to_quarantine(&self.paths, &leftover)?;
         }
         self.create_wal(beginning)?;
-        self.fault(FailPoint::FormationWal)?;
+        self.check_failpoint(FailPoint::FormationWal)?;
         let room = Arc::new(DiskBudget::new(statvfs(&self.paths.root), None));
-        let tables = Tables::open(&self.context(room))?;
+        let tables = Tables::open(&self.tables_context(room))?;
         if let Some(tables) = tables {
             fill(&tables)?;
         }
         dir::create_directory_durably(&self.paths.snapshots())?;
         dir::sync_directory(&self.paths.root)?;
-        self.fault(FailPoint::FormationState)?;
-        membership::store(&self.paths.members(), memberships, &self.faults)?;
+        self.check_failpoint(FailPoint::FormationState)?;
+        membership::store(&self.paths.members_file(), memberships, &self.faults)?;
         let Slots::Read { mark, sequence, .. } = self.slots else {
-            return Err(self.wrong_stage("begun"));
+            return Err(self.wrong_stage_error("begun"));
         };
-        let mut file = MarkFile::open(&self.paths.mark(), mark, sequence, &self.faults)?;
+        let mut file = MarkFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
         let synced = beginning.last();
         let cluster_id_known = Some(cluster_id);
-        file.write_both(Mark {
+        file.write_both_slots(Mark {
             cluster_id: cluster_id_known,
             term: synced.id.term,
             synced,
@@ -252,7 +252,7 @@ impl DataDir {
         };
         format.store(&self.paths, &self.faults)?;
         self.format = Some(format);
-        self.slots = Slots::read(&self.paths.mark())?;
+        self.slots = Slots::read(&self.paths.mark_file())?;
         Ok(())
     }
 
@@ -271,15 +271,15 @@ impl DataDir {
     ///
     /// # Errors
     /// The file `mark` (node identity, vote and fsync position) is unreadable, or the disk failed.
-    pub fn mark_old_copy(self, seen: Boot) -> Result<(), OpenError> {
+    pub fn mark_as_stale_copy(self, seen: Boot) -> Result<(), OpenError> {
         let Slots::Read { mark, sequence, .. } = self.slots else {
             return Err(OpenError::MarkLost {
                 folder: self.paths.root,
             });
         };
         let boot = mark.boot.max(seen);
-        let mut file = MarkFile::open(&self.paths.mark(), mark, sequence, &self.faults)?;
-        file.write_both(Mark {
+        let mut file = MarkFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
+        file.write_both_slots(Mark {
             boot,
             suspicion: Some(Boot(boot.0 + 1)),
             is_old_copy: true,
@@ -298,7 +298,7 @@ impl DataDir {
     }
 
     /// Creates the context for the state tables of this directory.
-    pub(crate) fn context(&self, room: Arc<DiskBudget>) -> TablesContext {
+    pub(crate) fn tables_context(&self, room: Arc<DiskBudget>) -> TablesContext {
         TablesContext {
             paths: self.paths.clone(),
             room,
@@ -339,7 +339,7 @@ impl DataDir {
         }
     }
 
-    fn wrong_stage(&self, needed: &'static str) -> OpenError {
+    fn wrong_stage_error(&self, needed: &'static str) -> OpenError {
         let found = match self.stage() {
             Ok(InitStage::Empty) => "empty",
             Ok(InitStage::Begun { .. }) => "begun",
@@ -352,9 +352,9 @@ impl DataDir {
         }
     }
 
-    fn fault(&self, point: FailPoint) -> Result<(), OpenError> {
+    fn check_failpoint(&self, point: FailPoint) -> Result<(), OpenError> {
         self.faults
-            .at(point)
+            .check_failpoint(point)
             .map_err(|source| OpenError::io("cannot initialize", &self.paths.root, source))
     }
 }
@@ -370,11 +370,11 @@ fn bootstrap_entry(configuration: &Configuration) -> Entry {
 
 /// Describes any data in the directory that cannot come from an interrupted initialization.
 pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, StorageError> {
-    for (folder, name) in [(paths.wal(), "wal"), (paths.state(), "state")] {
-        if has_tables(&folder)? {
+    for (dir, name) in [(paths.wal(), "wal"), (paths.state(), "state")] {
+        if has_tables(&dir)? {
             return Ok(Some(format!("{name}/ has table files")));
         }
-        for (_, journal) in journal::journals(&folder)? {
+        for (_, journal) in journal::list_journals(&dir)? {
             let content = journal::read_content(&journal)?;
             let mut more = false;
             let scan = journal::scan_items(&content, &mut |item| {
@@ -390,7 +390,7 @@ pub(crate) fn describe_existing_data(paths: &Paths) -> Result<Option<String>, St
     Ok(snapshots.then(|| "snapshots/ has files".to_owned()))
 }
 
-/// Returns whether [`DataDir::finish`] writes this item into a new log.
+/// Returns whether [`DataDir::finish_init`] writes this item into a new log.
 fn is_initial_log_item(item: &journal::Item<'_>) -> bool {
     match <[u8; 8]>::try_from(item.key).map(u64::from_be_bytes) {
         Ok(index) => {

@@ -24,11 +24,11 @@ use crate::platform;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
 
 /// Content of the file `version`.
-const VERSION: &[u8] = b"FJL\x03";
+const VERSION_FILE_CONTENT: &[u8] = b"FJL\x03";
 
 /// Total size of completed journals at which fjall flushes all memtables that prevent the oldest one from being deleted. A
 /// journal is completed at about 64 MiB.
-const JOURNAL_BYTES: u64 = 128 << 20;
+const JOURNAL_BYTES_MAX: u64 = 128 << 20;
 
 /// Name prefix of orphaned files that are moved to the data directory during startup.
 pub(crate) const ORPHAN_PREFIX: &str = "leftover-";
@@ -55,15 +55,15 @@ pub(crate) struct DatabaseScan {
 
 impl DatabaseScan {
     /// Scans the directory without modifying it.
-    pub(crate) fn of(folder: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+    pub(crate) fn scan_directory(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::default();
-        if !dir::exists(folder)? {
-            survey.damage.push(format!("{} is missing", folder.display()));
+        if !dir::exists(dir)? {
+            survey.damage.push(format!("{} is missing", dir.display()));
             return Ok(survey);
         }
-        survey.read_top_level(folder, database)?;
+        survey.read_top_level(dir, database)?;
         let mut keyspaces = Vec::new();
-        for path in dir::list(&folder.join("keyspaces"))? {
+        for path in dir::list(&dir.join("keyspaces"))? {
             match dir::file_number(&path) {
                 Some(number) if dir::is_directory(&path)? => keyspaces.push((number, path)),
                 _ => survey.strays.push(path),
@@ -73,10 +73,10 @@ impl DatabaseScan {
         // Keyspace 0 is internal to fjall, and stores the names of the other keyspaces.
         let count = if database == Database::Wal { 3 } else { 2 };
         if keyspaces.len() < count || keyspaces.first().is_some_and(|(number, _)| *number != 0) {
-            let folder = folder.display();
+            let dir = dir.display();
             survey
                 .damage
-                .push(format!("a directory in {folder}/keyspaces is missing"));
+                .push(format!("a directory in {dir}/keyspaces is missing"));
         }
         for (position, (_, path)) in keyspaces.into_iter().enumerate() {
             if position < count {
@@ -88,10 +88,10 @@ impl DatabaseScan {
         Ok(survey)
     }
 
-    fn read_top_level(&mut self, folder: &Path, database: Database) -> Result<(), StorageError> {
-        let (version, lock) = (folder.join("version"), folder.join("lock"));
-        if dir::read(&version)?.as_deref() != Some(VERSION) {
-            self.constants.push((version, VERSION));
+    fn read_top_level(&mut self, dir: &Path, database: Database) -> Result<(), StorageError> {
+        let (version, lock) = (dir.join("version"), dir.join("lock"));
+        if dir::read(&version)?.as_deref() != Some(VERSION_FILE_CONTENT) {
+            self.constants.push((version, VERSION_FILE_CONTENT));
         }
         if dir::exists(&lock)? {
             self.written.push(lock);
@@ -99,9 +99,9 @@ impl DatabaseScan {
             self.constants.push((lock, b""));
         }
         let mut has_journal = false;
-        for path in dir::list(folder)? {
+        for path in dir::list(dir)? {
             let name = path.file_name().and_then(|name| name.to_str());
-            if journal::number(&path).is_some() {
+            if journal::journal_number(&path).is_some() {
                 has_journal = true;
                 self.written.push(path);
             } else if name.is_none_or(|name| name.to_ascii_lowercase().ends_with(".jnl")) {
@@ -110,9 +110,9 @@ impl DatabaseScan {
         }
         // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether they are needed.
         if !has_journal && database == Database::State {
-            self.constants.push((folder.join("0.jnl"), b""));
+            self.constants.push((dir.join("0.jnl"), b""));
         }
-        self.written.push(folder.to_owned());
+        self.written.push(dir.to_owned());
         Ok(())
     }
 
@@ -155,16 +155,20 @@ impl DatabaseScan {
         self.written.iter().try_for_each(|path| check_writable(path))
     }
 
-    /// Like [`DatabaseScan::of`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
+    /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
     /// internal tables.
-    pub(crate) fn with_quick_checks(folder: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
-        let mut survey = DatabaseScan::of(folder, database)?;
+    pub(crate) fn with_quick_checks(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+        let mut survey = DatabaseScan::scan_directory(dir, database)?;
         for table in &survey.tables {
             let is_own = table
                 .path
                 .parent()
                 .is_some_and(|tables| tables.ends_with("0/tables"));
-            let found = if is_own { table.verify() } else { table.check_end() };
+            let found = if is_own {
+                table.verify()
+            } else {
+                table.check_trailer()
+            };
             survey.damage.extend(found?);
         }
         Ok(survey)
@@ -173,7 +177,7 @@ impl DatabaseScan {
     /// Returns all corruption, including within the tables. Reads every table completely.
     pub(crate) fn verify(&self) -> Result<Vec<CorruptionMessage>, StorageError> {
         let mut damage = self.damage.clone();
-        let in_tables = verify_all(&self.tables)?;
+        let in_tables = verify_tables(&self.tables)?;
         damage.extend(in_tables.into_iter().filter(|found| !self.damage.contains(found)));
         Ok(damage)
     }
@@ -203,7 +207,7 @@ impl DatabaseScan {
     }
 }
 
-fn verify_all(tables: &[TableFile]) -> Result<Vec<CorruptionMessage>, StorageError> {
+fn verify_tables(tables: &[TableFile]) -> Result<Vec<CorruptionMessage>, StorageError> {
     let found = tables.iter().filter_map(|table| table.verify().transpose());
     found.collect()
 }
@@ -235,11 +239,11 @@ pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<()
 /// `journal_compression(None)`: recovery recompresses values to verify them, so a different version of lz4 would reject
 /// intact journals. There is at most one worker, because flushes are short and a machine may have only two cores.
 /// Without a worker, the caller must flush and merge.
-pub(crate) fn open(folder: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
+pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
     let open = AssertUnwindSafe(|| {
-        internals::builder(folder, has_worker)
+        internals::builder(dir, has_worker)
             .journal_compression(CompressionType::None)
-            .max_journaling_size(JOURNAL_BYTES)
+            .max_journaling_size(JOURNAL_BYTES_MAX)
             .cache_size(cache_bytes)
             .max_cached_files(Some(64))
             .open()
@@ -254,7 +258,7 @@ pub(crate) fn open(folder: &Path, cache_bytes: u64, has_worker: bool) -> fjall::
 /// # Errors
 /// [`StorageError::Poisoned`] if the write failed after its manifest became the current one. The disk and this process
 /// then disagree about the tables, and a restart is required.
-pub(crate) fn remove_unfinished(tree: &Tree, first: u64) -> Result<(), StorageError> {
+pub(crate) fn remove_unfinished_tables(tree: &Tree, first: u64) -> Result<(), StorageError> {
     let manifest = manifest_in_use(tree)?;
     for path in dir::list(&tree.keyspace.path().join("tables"))? {
         let is_new = dir::file_number(&path).is_some_and(|number| number >= first);
@@ -265,7 +269,7 @@ pub(crate) fn remove_unfinished(tree: &Tree, first: u64) -> Result<(), StorageEr
     Ok(())
 }
 
-/// The manifest on the disk, if it is the one that this process uses. See [`remove_unfinished`].
+/// The manifest on the disk, if it is the one that this process uses. See [`remove_unfinished_tables`].
 pub(crate) fn manifest_in_use(tree: &Tree) -> Result<Manifest, StorageError> {
     let manifest = Manifest::read(tree.keyspace.path())?.ok();
     let in_use = manifest.filter(|manifest| manifest.number == tree.manifest_number());

@@ -15,7 +15,7 @@ use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
 use crate::journal::Database;
 use crate::platform;
-use crate::space::is_full;
+use crate::space::is_disk_full_error;
 
 /// Newest format version of the data directory that this server supports.
 pub const FORMAT_VERSION: u32 = 1;
@@ -33,7 +33,7 @@ pub struct Paths {
 
 impl Paths {
     /// The directory of a database.
-    pub(crate) fn of(&self, database: Database) -> PathBuf {
+    pub(crate) fn database_dir(&self, database: Database) -> PathBuf {
         match database {
             Database::Wal => self.wal(),
             Database::State => self.state(),
@@ -41,7 +41,7 @@ impl Paths {
     }
 
     /// Temporary directory for the copy of the usable part of a corrupt log.
-    pub(crate) fn new_wal(&self) -> PathBuf {
+    pub(crate) fn new_wal_dir(&self) -> PathBuf {
         self.root.join("wal.new")
     }
 
@@ -66,17 +66,17 @@ impl Paths {
     }
 
     /// Marker file that exists while a backup is being restored into the directory.
-    pub(crate) fn restoring(&self) -> PathBuf {
+    pub(crate) fn restore_marker_file(&self) -> PathBuf {
         self.root.join("restoring")
     }
 
-    /// The file `mark`, which records the node's identity, vote and last fsynced log position.
-    pub fn mark(&self) -> PathBuf {
+    /// The file `mark_file`, which records the node's identity, vote and last fsynced log position.
+    pub fn mark_file(&self) -> PathBuf {
         self.root.join("mark")
     }
 
     /// The file with a copy of the memberships in the log.
-    pub fn members(&self) -> PathBuf {
+    pub fn members_file(&self) -> PathBuf {
         self.root.join("members")
     }
 
@@ -138,24 +138,24 @@ impl DataDirLock {
         }
         // The process ID is only used for the message above, and a full disk must not prevent startup.
         if let Err(source) = write_pid(&mut file)
-            && !is_full(&source)
+            && !is_disk_full_error(&source)
         {
             return Err(error(source));
         }
-        Ok(DataDirLock::held(Some(file), paths))
+        Ok(DataDirLock::from_locked_file(Some(file), paths))
     }
 
     /// Acquires the lock for read-only access. A volume that is mounted read-only needs no lock.
-    pub(crate) fn take_read_only(paths: &Paths) -> Result<DataDirLock, OpenError> {
+    pub(crate) fn acquire_read_only(paths: &Paths) -> Result<DataDirLock, OpenError> {
         match DataDirLock::take(paths) {
             Err(OpenError::Io { source, .. }) if source.kind() == io::ErrorKind::ReadOnlyFilesystem => {
-                Ok(DataDirLock::held(None, paths))
+                Ok(DataDirLock::from_locked_file(None, paths))
             }
             taken => taken,
         }
     }
 
-    fn held(file: Option<File>, paths: &Paths) -> DataDirLock {
+    fn from_locked_file(file: Option<File>, paths: &Paths) -> DataDirLock {
         DataDirLock {
             file,
             path: paths.lock(),
@@ -165,7 +165,7 @@ impl DataDirLock {
 
     /// Returns false if the directory was removed, moved or replaced while this process was using it. Any later writes
     /// are lost.
-    pub(crate) fn is_in_place(&self) -> bool {
+    pub(crate) fn is_directory_unchanged(&self) -> bool {
         let Some(file) = &self.file else { return true };
         match (file.metadata(), fs::metadata(&self.path)) {
             (Ok(held), Ok(found)) => {
@@ -216,7 +216,7 @@ const KNOWN_FILE_NAMES: [&str; 12] = [
 /// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
 /// directory. Hidden files and the `lost+found` of a volume are ignored.
 pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
-    if exists(&paths.format())? || exists(&paths.mark())? {
+    if exists(&paths.format())? || exists(&paths.mark_file())? {
         return Ok(());
     }
     let listing = fs::read_dir(&paths.root);
@@ -253,7 +253,7 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
 }
 
 /// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
-/// primary record, the file `mark`, is unreadable.
+/// primary record, the file `mark_file`, is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Format {
     /// Format version of the data directory.
@@ -279,7 +279,7 @@ impl Format {
     }
 
     /// Parses the file content. The version is checked before anything else is interpreted.
-    pub fn parse(text: &str, path: &Path, folder: &Path) -> Result<Format, OpenError> {
+    pub fn parse(text: &str, path: &Path, dir: &Path) -> Result<Format, OpenError> {
         let damaged = |reason| OpenError::FormatDamaged {
             path: path.to_owned(),
             reason,
@@ -291,9 +291,9 @@ impl Format {
         // If the checksum matches with the known version, the version digit was corrupted on disk.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
-        if version > FORMAT_VERSION && Format::parse(&as_known, path, folder).is_err() {
+        if version > FORMAT_VERSION && Format::parse(&as_known, path, dir).is_err() {
             return Err(OpenError::NewerFormat {
-                folder: folder.to_owned(),
+                folder: dir.to_owned(),
                 found: version,
                 known: FORMAT_VERSION,
             });
@@ -353,50 +353,50 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result
         drop(fs::remove_file(&tmp));
         return Err(error(source));
     }
-    faults.at(FailPoint::FileRename).map_err(error)?;
+    faults.check_failpoint(FailPoint::FileRename).map_err(error)?;
     fs::rename(&tmp, path).map_err(error)?;
-    faults.at(FailPoint::FileRenamed).map_err(error)?;
+    faults.check_failpoint(FailPoint::FileRenamed).map_err(error)?;
     match path.parent() {
-        Some(folder) => sync_directory(folder),
+        Some(dir) => sync_directory(dir),
         None => Ok(()),
     }
 }
 
 /// Syncs a directory, which makes file creations, renames and deletions in it durable.
-pub(crate) fn sync_directory(folder: &Path) -> Result<(), StorageError> {
-    platform::sync_directory(folder).map_err(|source| StorageError::file("cannot sync", folder, source))
+pub(crate) fn sync_directory(dir: &Path) -> Result<(), StorageError> {
+    platform::sync_directory(dir).map_err(|source| StorageError::file("cannot sync", dir, source))
 }
 
-/// Creates `folder` and its missing parents, and makes each new directory entry durable. Otherwise a power failure
+/// Creates `dir` and its missing parents, and makes each new directory entry durable. Otherwise a power failure
 /// could remove the entire directory, even though the files in it were synced. Other users cannot read the new
 /// directories, because the data contains secrets.
-pub(crate) fn create_directory_durably(folder: &Path) -> Result<(), StorageError> {
+pub(crate) fn create_directory_durably(dir: &Path) -> Result<(), StorageError> {
     // If the directory cannot be accessed, creating it fails and reports the cause.
-    if folder.is_dir() {
+    if dir.is_dir() {
         return Ok(());
     }
-    let parent = match folder.parent() {
+    let parent = match dir.parent() {
         // A relative path with a single component is in the working directory.
         Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
         Some(parent) => parent,
-        None => folder,
+        None => dir,
     };
     create_directory_durably(parent)?;
-    match platform::private_dir_builder().create(folder) {
+    match platform::private_dir_builder().create(dir) {
         // Another process has created it in the meantime.
-        Err(_) if folder.is_dir() => {}
-        created => created.map_err(|source| StorageError::file("cannot create", folder, source))?,
+        Err(_) if dir.is_dir() => {}
+        created => created.map_err(|source| StorageError::file("cannot create", dir, source))?,
     }
     sync_directory(parent)
 }
 
 /// An unused path in `aside/`, of the form `<number>-<name>`.
 pub(crate) fn quarantine_path(paths: &Paths, name: &str) -> Result<PathBuf, StorageError> {
-    let folder = paths.quarantine_dir();
-    create_directory_durably(&folder)?;
-    let error = |source| StorageError::file("cannot read", &folder, source);
+    let dir = paths.quarantine_dir();
+    create_directory_durably(&dir)?;
+    let error = |source| StorageError::file("cannot read", &dir, source);
     let mut highest = 0u64;
-    for entry in fs::read_dir(&folder).map_err(error)? {
+    for entry in fs::read_dir(&dir).map_err(error)? {
         let name = entry.map_err(error)?.file_name();
         let number = name
             .to_string_lossy()
@@ -405,7 +405,7 @@ pub(crate) fn quarantine_path(paths: &Paths, name: &str) -> Result<PathBuf, Stor
             .and_then(|number| number.parse().ok());
         highest = highest.max(number.unwrap_or(0));
     }
-    Ok(folder.join(format!("{:06}-{name}", highest + 1)))
+    Ok(dir.join(format!("{:06}-{name}", highest + 1)))
 }
 
 /// Moves `path` into `aside/` and returns the new path; `None` if it does not exist.
@@ -450,9 +450,9 @@ pub fn read(file: &Path) -> Result<Option<Vec<u8>>, StorageError> {
 }
 
 /// Lists the paths in a directory; empty if it does not exist.
-pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, StorageError> {
-    let paths = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    Ok(none_if_not_found(folder, paths)?.unwrap_or_default())
+pub(crate) fn list(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
+    let paths = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    Ok(none_if_not_found(dir, paths)?.unwrap_or_default())
 }
 
 fn none_if_not_found<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, StorageError> {

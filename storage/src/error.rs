@@ -7,7 +7,7 @@ use raft::{Boot, Index, NodeId, Term};
 
 use crate::cause::{self, DatabaseError};
 use crate::codec::CodecError;
-use crate::space::{InsufficientSpace, is_full};
+use crate::space::{InsufficientSpace, is_disk_full_error};
 
 /// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are fatal: the
 /// state on disk is unknown, and a later successful sync proves nothing, because the kernel has marked the pages as
@@ -39,7 +39,7 @@ pub enum StorageError {
         source: DatabaseError,
     },
     /// A file could not be read, written, synced or renamed.
-    #[error("{what} {path}: {source}; {}, then restart", cause::remedy_for(.source))]
+    #[error("{what} {path}: {source}; {}, then restart", cause::os_error_remedy(.source))]
     File {
         /// The operation that failed.
         what: &'static str,
@@ -102,7 +102,7 @@ pub enum OpenError {
         pid: String,
     },
     /// The data directory cannot be created, read or written.
-    #[error("{what} {path}: {source}; {}", cause::remedy_for(.source))]
+    #[error("{what} {path}: {source}; {}", cause::os_error_remedy(.source))]
     Io {
         /// The operation that failed.
         what: &'static str,
@@ -353,12 +353,12 @@ pub enum ReadError {
 
 impl StorageError {
     /// Returns whether a write failed because the volume is full or a disk quota is exceeded.
-    pub fn is_full(&self) -> bool {
+    pub fn is_disk_full(&self) -> bool {
         match self {
             StorageError::Wal { source, .. } | StorageError::State { source, .. } => {
-                source.cause().is_some_and(is_full)
+                source.cause().is_some_and(is_disk_full_error)
             }
-            StorageError::File { source, .. } => is_full(source),
+            StorageError::File { source, .. } => is_disk_full_error(source),
             _ => false,
         }
     }
@@ -375,20 +375,20 @@ impl StorageError {
     }
 
     /// Returns whether a full volume may be the cause. fjall does not report why its worker failed.
-    pub(crate) fn may_be_full(&self) -> bool {
-        self.is_full() || matches!(self, StorageError::Wal { source, .. } if source.is_poisoned())
+    pub(crate) fn may_be_disk_full(&self) -> bool {
+        self.is_disk_full() || matches!(self, StorageError::Wal { source, .. } if source.is_poisoned())
     }
 
-    pub(crate) fn wal(folder: &Path, source: fjall::Error) -> StorageError {
+    pub(crate) fn wal(dir: &Path, source: fjall::Error) -> StorageError {
         StorageError::Wal {
-            folder: folder.to_owned(),
+            folder: dir.to_owned(),
             source: source.into(),
         }
     }
 
-    pub(crate) fn state(folder: &Path, source: fjall::Error) -> StorageError {
+    pub(crate) fn state(dir: &Path, source: fjall::Error) -> StorageError {
         StorageError::State {
-            folder: folder.to_owned(),
+            folder: dir.to_owned(),
             source: source.into(),
         }
     }

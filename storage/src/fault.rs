@@ -61,13 +61,13 @@ pub enum FailPoint {
 }
 
 /// A test callback that is called at every [`FailPoint`].
-pub type Hook = dyn Fn(FailPoint) -> io::Result<()> + Send + Sync;
+pub type FailPointHook = dyn Fn(FailPoint) -> io::Result<()> + Send + Sync;
 
 /// Decides at every [`FailPoint`] whether to fail. By default nothing fails.
 #[derive(Clone, Default)]
 pub struct Faults {
     #[cfg(any(debug_assertions, feature = "fault"))]
-    hook: Option<std::sync::Arc<Hook>>,
+    hook: Option<std::sync::Arc<FailPointHook>>,
 }
 
 impl Faults {
@@ -93,14 +93,14 @@ impl Faults {
 
     /// Returns the error injected by the test, if any.
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub(crate) fn at(&self, point: FailPoint) -> io::Result<()> {
+    pub(crate) fn check_failpoint(&self, point: FailPoint) -> io::Result<()> {
         self.hook.as_ref().map_or(Ok(()), |hook| hook(point))
     }
 
     /// Never fails.
     #[cfg(not(any(debug_assertions, feature = "fault")))]
     #[inline]
-    pub(crate) fn at(&self, _point: FailPoint) -> io::Result<()> {
+    pub(crate) fn check_failpoint(&self, _point: FailPoint) -> io::Result<()> {
         Ok(())
     }
 }

@@ -62,12 +62,12 @@ impl FrameFile {
         }))
     }
 
-    /// Creates an empty file that replaces the one at `path` when [`FrameFile::publish`] is called. Performs blocking
+    /// Creates an empty file that replaces the one at `path` when [`FrameFile::replace_original`] is called. Performs blocking
     /// I/O.
     ///
     /// # Errors
     /// An I/O error.
-    pub fn draft(path: &Path) -> io::Result<FrameFile> {
+    pub fn create_replacement(path: &Path) -> io::Result<FrameFile> {
         let mut draft = path.as_os_str().to_owned();
         draft.push(".tmp");
         let draft = PathBuf::from(draft);
@@ -105,7 +105,7 @@ impl FrameFile {
     ///
     /// # Errors
     /// An I/O error. The previous file may still be in place.
-    pub fn publish(&mut self) -> io::Result<()> {
+    pub fn replace_original(&mut self) -> io::Result<()> {
         if let Some(draft) = self.draft.take() {
             self.file.sync_all()?;
             fs::rename(draft, &self.path)?;
@@ -114,7 +114,7 @@ impl FrameFile {
     }
 
     /// Size of the file.
-    pub fn bytes(&self) -> u64 {
+    pub fn size_bytes(&self) -> u64 {
         self.bytes
     }
 }
@@ -143,11 +143,11 @@ mod tests {
 
     const FRAMES: [&[u8]; 3] = [b"first", b"2", b"the third"];
 
-    fn frames() -> Vec<Bytes> {
+    fn sample_frames() -> Vec<Bytes> {
         FRAMES.map(Bytes::from_static).to_vec()
     }
 
-    fn read(path: &Path) -> (Option<FrameFile>, Vec<Bytes>) {
+    fn read_all_frames(path: &Path) -> (Option<FrameFile>, Vec<Bytes>) {
         let mut frames = Vec::new();
         let file = FrameFile::open(path, |frame| frames.push(frame)).unwrap();
         (file, frames)
@@ -155,50 +155,53 @@ mod tests {
 
     #[test]
     fn frames_round_trip_and_appending_resumes() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("list");
-        assert!(read(&path).0.is_none());
-        let mut draft = FrameFile::draft(&path).unwrap();
-        draft.append(&frames()).unwrap();
-        assert!(read(&path).0.is_none(), "a draft is nobody's file");
-        draft.publish().unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("list");
+        assert!(read_all_frames(&path).0.is_none());
+        let mut draft = FrameFile::create_replacement(&path).unwrap();
+        draft.append(&sample_frames()).unwrap();
+        assert!(read_all_frames(&path).0.is_none(), "a draft is nobody's file");
+        draft.replace_original().unwrap();
         draft.append(&[Bytes::from_static(b"more")]).unwrap();
         drop(draft);
-        let (file, found) = read(&path);
+        let (file, found) = read_all_frames(&path);
         let mut file = file.unwrap();
         assert_eq!(found.len(), 4);
         file.append(&[Bytes::from_static(b"after")]).unwrap();
-        let (again, found) = read(&path);
+        let (again, found) = read_all_frames(&path);
         assert_eq!(found.last().unwrap(), "after");
-        assert_eq!(again.unwrap().bytes(), file.bytes());
-        FrameFile::draft(&path).unwrap().publish().unwrap();
-        assert_eq!(read(&path).1, Vec::<Bytes>::new(), "replaced");
+        assert_eq!(again.unwrap().size_bytes(), file.size_bytes());
+        FrameFile::create_replacement(&path)
+            .unwrap()
+            .replace_original()
+            .unwrap();
+        assert_eq!(read_all_frames(&path).1, Vec::<Bytes>::new(), "replaced");
     }
 
     #[test]
     fn reading_stops_at_truncation_or_corruption() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("list");
-        let mut draft = FrameFile::draft(&path).unwrap();
-        draft.append(&frames()).unwrap();
-        draft.publish().unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("list");
+        let mut draft = FrameFile::create_replacement(&path).unwrap();
+        draft.append(&sample_frames()).unwrap();
+        draft.replace_original().unwrap();
         let whole = fs::read(&path).unwrap();
         for place in 0..whole.len() {
             fs::write(&path, &whole[..place]).unwrap();
-            let (_, found) = read(&path);
-            assert!(frames().starts_with(&found), "cut at {place}");
+            let (_, found) = read_all_frames(&path);
+            assert!(sample_frames().starts_with(&found), "cut at {place}");
             assert!(found.len() < 3);
             let mut flipped = whole.clone();
             flipped[place] ^= 0x40;
             fs::write(&path, &flipped).unwrap();
-            let (file, found) = read(&path);
+            let (file, found) = read_all_frames(&path);
             assert!(
-                found.len() < 3 && frames().starts_with(&found),
+                found.len() < 3 && sample_frames().starts_with(&found),
                 "flipped at {place}"
             );
             if let Some(mut file) = file {
                 file.append(&[Bytes::from_static(b"after")]).unwrap();
-                assert_eq!(read(&path).1.last().unwrap(), "after", "at {place}");
+                assert_eq!(read_all_frames(&path).1.last().unwrap(), "after", "at {place}");
             }
         }
     }

@@ -67,16 +67,16 @@ impl HardStateRecord {
 /// | 29 | n | membership; empty when none is known |
 /// | 29 + n | 4 | crc32 of the preceding bytes |
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct BaseRecord {
+pub(crate) struct CompactionRecord {
     pub(crate) base: LogBase,
     pub(crate) membership: Option<(Index, Configuration)>,
 }
 
-impl BaseRecord {
+impl CompactionRecord {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(64);
         out.put_u8(1);
-        put_base(&mut out, self.base);
+        encode_log_base(&mut out, self.base);
         out.put_u64_le(self.membership.as_ref().map_or(0, |(since, _)| since.0));
         if let Some((_, configuration)) = &self.membership {
             out.put_slice(&configuration.encode());
@@ -84,29 +84,29 @@ impl BaseRecord {
         append_crc(out)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Option<BaseRecord> {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<CompactionRecord> {
         let mut fields = FieldReader(verify_and_strip_crc(bytes)?);
         if fields.0.len() < 29 || fields.u8() != 1 {
             return None;
         }
-        let base = take_base(&mut fields);
+        let base = decode_log_base(&mut fields);
         let since = Index(fields.u64());
         let membership = match fields.0 {
             [] => None,
             bytes => Some((since, Configuration::decode(bytes).ok()?)),
         };
-        Some(BaseRecord { base, membership })
+        Some(CompactionRecord { base, membership })
     }
 }
 
 /// Appends index, term and checksum: 20 bytes.
-pub(crate) fn put_base(out: &mut impl BufMut, base: LogBase) {
+pub(crate) fn encode_log_base(out: &mut impl BufMut, base: LogBase) {
     out.put_u64_le(base.id.index.0);
     out.put_u64_le(base.id.term.0);
     out.put_u32_le(base.checksum.0);
 }
 
-pub(crate) fn take_base(fields: &mut FieldReader<'_>) -> LogBase {
+pub(crate) fn decode_log_base(fields: &mut FieldReader<'_>) -> LogBase {
     let index = fields.u64();
     let term = fields.u64();
     log_base(index, term, fields.u32())

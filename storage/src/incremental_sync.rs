@@ -76,7 +76,7 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
                 files: Vec::new(),
             };
             while ended.recv_timeout(TABLE_POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                growing.measure(tables);
+                growing.sync_new_chunks(tables);
             }
         });
         if let Err(error) = started {
@@ -104,7 +104,7 @@ struct GrowingTables {
 }
 
 impl GrowingTables {
-    fn measure(&mut self, tables: &Path) {
+    fn sync_new_chunks(&mut self, tables: &Path) {
         for number in self.next..self.next + TABLE_NUMBER_GAP_MAX {
             if let Ok(file) = File::open(tables.join(number.to_string())) {
                 self.files.push((file, 0));
@@ -129,21 +129,21 @@ mod tests {
 
     #[test]
     fn tables_are_synced_while_they_grow() {
-        let folder = tempfile::tempdir().unwrap();
-        let table = |number: u64| folder.path().join(number.to_string());
+        let dir = tempfile::tempdir().unwrap();
+        let table = |number: u64| dir.path().join(number.to_string());
         fs::write(table(7), "old").unwrap();
-        assert_eq!(newest_table_number(folder.path()), 7);
+        assert_eq!(newest_table_number(dir.path()), 7);
         let mut growing = GrowingTables {
             next: 8,
             files: Vec::new(),
         };
-        growing.measure(folder.path());
+        growing.sync_new_chunks(dir.path());
         assert!(growing.files.is_empty());
         fs::write(table(9), vec![1; SYNC_CHUNK_BYTES]).unwrap();
         fs::write(table(10), "new").unwrap();
-        growing.measure(folder.path());
+        growing.sync_new_chunks(dir.path());
         let synced: Vec<u64> = growing.files.iter().map(|(_, synced)| *synced).collect();
         assert_eq!((growing.next, synced), (11, vec![SYNC_CHUNK_BYTES as u64, 0]));
-        assert_eq!(sync_new_tables(folder.path(), || 5), 5);
+        assert_eq!(sync_new_tables(dir.path(), || 5), 5);
     }
 }

@@ -6,10 +6,10 @@ use raft::LogBase;
 use crate::codec::FieldReader;
 use crate::error::StorageError;
 use crate::fault::FailPoint;
-use crate::hard_state::{take_base, verify_and_strip_crc};
+use crate::hard_state::{decode_log_base, verify_and_strip_crc};
 use crate::snapshot::SnapshotFile;
 use crate::store::Store;
-use crate::table::{INSTALLING_KEY, Rows, Tables};
+use crate::table::{INSTALL_MARKER_KEY, Rows, Tables};
 use crate::write_buffer::RowChange;
 
 impl Tables {
@@ -22,17 +22,19 @@ impl Tables {
     /// # Errors
     /// The snapshot is corrupt, there is not enough disk space, or the disk failed.
     pub fn install(&self, file: &SnapshotFile) -> Result<LogBase, StorageError> {
-        let point = file.point();
-        let unfinished = self.installing()?.is_some();
-        if self.applied() == point && !unfinished {
+        let point = file.log_position();
+        let unfinished = self.interrupted_install_position()?.is_some();
+        if self.applied_position() == point && !unfinished {
             return Ok(point);
         }
-        self.store().room.check_snapshot(file.meta().size_bytes)?;
+        self.store()
+            .room
+            .check_space_for_snapshot(file.meta().size_bytes)?;
         file.verify()?;
         self.sync()?;
         let store = self.store();
-        store.fault(FailPoint::InstallBegun)?;
-        let marker = unfinished.then(|| Ok((Bytes::from_static(&INSTALLING_KEY), None)));
+        store.check_failpoint(FailPoint::InstallBegun)?;
+        let marker = unfinished.then(|| Ok((Bytes::from_static(&INSTALL_MARKER_KEY), None)));
         let difference = SnapshotDiff {
             store,
             here: self.view().all_user_rows(),
@@ -46,20 +48,20 @@ impl Tables {
             file.meta().size_bytes,
             marker.into_iter().chain(difference),
         )?;
-        store.installed(point);
-        store.fault(FailPoint::InstallDone)?;
+        store.on_snapshot_installed(point);
+        store.check_failpoint(FailPoint::InstallDone)?;
         Ok(point)
     }
 
     /// The log position of a snapshot whose installation was interrupted. Version 0.1 replaced the rows in many
     /// steps and marked the tables during that time.
-    pub(crate) fn installing(&self) -> Result<Option<LogBase>, StorageError> {
-        let value = self.store().tree.keyspace.get(INSTALLING_KEY);
-        let Some(value) = value.map_err(|source| self.store().error(source))? else {
+    pub(crate) fn interrupted_install_position(&self) -> Result<Option<LogBase>, StorageError> {
+        let value = self.store().tree.keyspace.get(INSTALL_MARKER_KEY);
+        let Some(value) = value.map_err(|source| self.store().convert_error(source))? else {
             return Ok(None);
         };
         let body = verify_and_strip_crc(&value).ok_or(StorageError::StateRecord { what: "install" })?;
-        Ok(Some(take_base(&mut FieldReader(body))))
+        Ok(Some(decode_log_base(&mut FieldReader(body))))
     }
 }
 
@@ -111,7 +113,7 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Snap
         if change.is_none() {
             self.is_over = true;
             // All rows are in new table files, which are not part of the state yet.
-            return self.store.fault(FailPoint::InstallPart).err().map(Err);
+            return self.store.check_failpoint(FailPoint::InstallPart).err().map(Err);
         }
         change
     }
@@ -126,8 +128,8 @@ mod journaled {
     use raft::LogBase;
 
     use crate::error::StorageError;
-    use crate::hard_state::{append_crc, put_base};
-    use crate::table::{APPLIED_KEY, INSTALLING_KEY, Tables, encode_applied};
+    use crate::hard_state::{append_crc, encode_log_base};
+    use crate::table::{APPLIED_POSITION_KEY, INSTALL_MARKER_KEY, Tables, encode_applied_position};
     use crate::write_buffer::{RowChange, WriteBuffer};
 
     impl Tables {
@@ -137,9 +139,9 @@ mod journaled {
         /// A failed write.
         pub fn begin_install_journaled(&self, point: LogBase) -> Result<(), StorageError> {
             let mut marker = Vec::new();
-            put_base(&mut marker, point);
+            encode_log_base(&mut marker, point);
             self.write_rows(vec![(
-                Bytes::from_static(&INSTALLING_KEY),
+                Bytes::from_static(&INSTALL_MARKER_KEY),
                 Some(append_crc(marker)),
             )])?;
             self.store().sync_journal()
@@ -155,7 +157,7 @@ mod journaled {
                     None => batch.remove(&store.tree.keyspace, key),
                 }
             }
-            batch.commit().map_err(|source| store.error(source))
+            batch.commit().map_err(|source| store.convert_error(source))
         }
     }
 
@@ -171,10 +173,13 @@ mod journaled {
             // could win.
             let newest = WriteBuffer::default();
             newest.put(changes);
-            let mut rows: Vec<_> = newest.all().collect();
-            rows.push((Bytes::from_static(&APPLIED_KEY), Some(encode_applied(point))));
+            let mut rows: Vec<_> = newest.all_changes().collect();
+            rows.push((
+                Bytes::from_static(&APPLIED_POSITION_KEY),
+                Some(encode_applied_position(point)),
+            ));
             tables.write_rows(rows)?;
-            tables.store().installed(point);
+            tables.store().on_snapshot_installed(point);
             Ok(())
         }
     }

@@ -33,11 +33,11 @@ use fjall::{AbstractTree, Database, DatabaseBuilder, Keyspace, Snapshot};
 pub(crate) const RUNS_LISTED_MAX: usize = 255;
 
 /// Maximum size of a merged table.
-const TABLE_BYTES: u64 = 64 << 20;
+const TABLE_BYTES_MAX: u64 = 64 << 20;
 
 /// A builder for a database with one worker thread, or with none.
-pub(crate) fn builder(folder: &Path, has_worker: bool) -> DatabaseBuilder<Database> {
-    Database::builder(folder).worker_threads_unchecked(usize::from(has_worker))
+pub(crate) fn builder(dir: &Path, has_worker: bool) -> DatabaseBuilder<Database> {
+    Database::builder(dir).worker_threads_unchecked(usize::from(has_worker))
 }
 
 /// Size of all memtables of a database.
@@ -77,7 +77,7 @@ impl Tree {
 
     /// A consistent view. Replaced tables stay on disk until it is dropped.
     pub(crate) fn snapshot(&self) -> Snapshot {
-        let _opening = self.opening();
+        let _opening = self.lock_snapshot_creation();
         self.db.snapshot()
     }
 
@@ -124,7 +124,7 @@ impl Tree {
 
     /// Merges all tables into the last level.
     pub(crate) fn merge_all(&self) -> fjall::Result<()> {
-        self.replace_tables(|watermark| self.keyspace.tree.major_compact(TABLE_BYTES, watermark))
+        self.replace_tables(|watermark| self.keyspace.tree.major_compact(TABLE_BYTES_MAX, watermark))
     }
 
     /// Runs one step of fjall's leveled strategy, which merges runs once there are at least `runs_due`. May be a no-op.
@@ -135,7 +135,7 @@ impl Tree {
 
     /// Deletes the tables whose keys are all below `key`, except for the table with the highest key: fjall deletes no
     /// journal while a keyspace has no tables.
-    pub(crate) fn drop_before(&self, key: &[u8]) -> fjall::Result<()> {
+    pub(crate) fn drop_tables_below_key(&self, key: &[u8]) -> fjall::Result<()> {
         let tree = &self.keyspace.tree;
         let highest = |table: &lsm_tree::Table| table.metadata.key_range.max().to_vec();
         let ends: Vec<Vec<u8>> = tree.current_version().iter_tables().map(highest).collect();
@@ -148,7 +148,7 @@ impl Tree {
     }
 
     /// Deletes the files of replaced tables, unless a snapshot still needs them.
-    pub(crate) fn release_replaced(&self) -> fjall::Result<()> {
+    pub(crate) fn delete_replaced_tables(&self) -> fjall::Result<()> {
         let watermark = self.watermark();
         let mut versions = self.keyspace.tree.get_version_history_lock();
         Ok(versions.maintenance(self.keyspace.path(), watermark)?)
@@ -159,13 +159,13 @@ impl Tree {
         // keyspace's lock.
         let _before = self.keyspace.tree.current_version();
         replace(self.watermark())?;
-        self.release_replaced()
+        self.delete_replaced_tables()
     }
 
     /// The sequence number below which no reader needs older versions of rows.
     fn watermark(&self) -> u64 {
         let tracker = &self.db.supervisor.snapshot_tracker;
-        let _opening = self.opening();
+        let _opening = self.lock_snapshot_creation();
         if tracker.open_snapshots() == 0 {
             tracker.get()
         } else {
@@ -173,7 +173,7 @@ impl Tree {
         }
     }
 
-    fn opening(&self) -> MutexGuard<'_, ()> {
+    fn lock_snapshot_creation(&self) -> MutexGuard<'_, ()> {
         self.opening.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -42,7 +42,7 @@ const TAG_CLEAR: u8 = 4;
 const TRAILER: &[u8; 4] = b"FJL\x03";
 
 /// Size of a start marker.
-const START_BYTES: usize = 13;
+const START_MARKER_BYTES: usize = 13;
 
 /// Upper limit for sequence numbers. fjall reserves the highest bit, and with a million batches per second this lasts
 /// for 146 years.
@@ -57,7 +57,7 @@ const SEQUENCE_GAP_MAX: u64 = 1 << 32;
 const SEARCH_WORK_MAX: usize = 16;
 
 /// Size of the chunks in which files are read.
-const READ_BYTES: usize = 1 << 20;
+const READ_CHUNK_BYTES: usize = 1 << 20;
 
 /// Result of scanning a journal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -207,7 +207,7 @@ struct ParsedBatch {
 }
 
 fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
-    let (start, _) = bytes.split_first_chunk::<START_BYTES>()?;
+    let (start, _) = bytes.split_first_chunk::<START_MARKER_BYTES>()?;
     let mut fields = FieldReader(start);
     (fields.u8() == TAG_START).then(|| (fields.u32(), fields.u64()))
 }
@@ -221,12 +221,12 @@ fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static
     if count == 0 {
         return Err("empty batch");
     }
-    let mut fields = FieldReader(bytes.get(START_BYTES..).unwrap_or_default());
+    let mut fields = FieldReader(bytes.get(START_MARKER_BYTES..).unwrap_or_default());
     let total = fields.0.len();
     for _ in 0..count {
         next_item(&mut fields)?;
     }
-    let items = START_BYTES..START_BYTES + (total - fields.0.len());
+    let items = START_MARKER_BYTES..START_MARKER_BYTES + (total - fields.0.len());
     if fields.0.len() < 1 + 8 + TRAILER.len() {
         return Err("truncated batch");
     }
@@ -312,7 +312,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
     let mut position = 0;
     while let Some(rest) = bytes.get(position..).filter(|rest| !rest.is_empty()) {
         let plausible = parse_start(rest).is_some_and(|(count, sequence)| {
-            let marker = rest.get(START_BYTES).copied();
+            let marker = rest.get(START_MARKER_BYTES).copied();
             count > 0 && is_next_sequence(sequence, None) && matches!(marker, Some(TAG_ITEM | TAG_CLEAR))
         });
         if !plausible {
@@ -340,7 +340,7 @@ fn plausible_length(bytes: &[u8]) -> usize {
     let Some((count, _)) = parse_start(bytes) else {
         return 0;
     };
-    let mut fields = FieldReader(bytes.get(START_BYTES..).unwrap_or_default());
+    let mut fields = FieldReader(bytes.get(START_MARKER_BYTES..).unwrap_or_default());
     let total = fields.0.len();
     // Parsing has a small cost per item, and hashing has a cost per byte. Both are counted as bytes.
     let mut items = 0;
@@ -370,10 +370,10 @@ pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
 /// Calls `piece` with the bytes of a file and their position, skipping holes.
 fn for_each_file_chunk(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Result<()>) -> io::Result<()> {
     let length = file.metadata()?.len();
-    let mut buffer = vec![0u8; READ_BYTES];
+    let mut buffer = vec![0u8; READ_CHUNK_BYTES];
     let mut position = 0;
     while position < length {
-        position = match platform::next_data(file, position) {
+        position = match platform::next_data_offset(file, position) {
             Some(data) => data,
             None => break,
         };
@@ -402,7 +402,7 @@ impl Database {
     /// NOTE: This is not allowed if the batch is out of order. A sequence number that corruption has increased would
     /// take precedence over newer rows in table files. An old applied position could then shadow newer rows, and the
     /// log would be applied to them again.
-    fn may_truncate_at(self, bad: &InvalidBatch) -> bool {
+    fn may_truncate_at_batch(self, bad: &InvalidBatch) -> bool {
         self == Database::State && !bad.is_out_of_order
     }
 }
@@ -469,9 +469,9 @@ impl JournalRepairs {
 ///
 /// # Errors
 /// A directory or file cannot be read.
-pub fn scan_journals(folder: &Path, database: Database) -> Result<JournalRepairs, StorageError> {
+pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, StorageError> {
     let mut result = JournalRepairs::default();
-    let journals = journals(folder)?;
+    let journals = list_journals(dir)?;
     if journals.is_empty() && database == Database::Wal {
         result.missing.push("no journal found".to_owned());
     }
@@ -513,7 +513,7 @@ pub fn scan_journals(folder: &Path, database: Database) -> Result<JournalRepairs
                 batches_after: bad.batches_after,
             };
             let active = Some(number) == newest;
-            let torn = active && (database.may_truncate_at(bad) || bad.batches_after == 0);
+            let torn = active && (database.may_truncate_at_batch(bad) || bad.batches_after == 0);
             if torn {
                 result.torn.push(cut)
             } else {
@@ -527,14 +527,14 @@ pub fn scan_journals(folder: &Path, database: Database) -> Result<JournalRepairs
 }
 
 /// The number in the name of a journal; `None` for any other file.
-pub(crate) fn number(path: &Path) -> Option<u64> {
+pub(crate) fn journal_number(path: &Path) -> Option<u64> {
     dir::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
 }
 
 /// The journals by number, ascending.
-pub(crate) fn journals(folder: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
-    let numbered = |path: PathBuf| Some((number(&path)?, path));
-    let mut journals: Vec<_> = dir::list(folder)?.into_iter().filter_map(numbered).collect();
+pub(crate) fn list_journals(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
+    let numbered = |path: PathBuf| Some((journal_number(&path)?, path));
+    let mut journals: Vec<_> = dir::list(dir)?.into_iter().filter_map(numbered).collect();
     journals.sort();
     Ok(journals)
 }
@@ -545,12 +545,14 @@ pub(crate) fn journals(folder: &Path) -> Result<Vec<(u64, PathBuf)>, StorageErro
 /// page cache until a power failure. Then there would be a gap before everything that was appended and synced later.
 /// Writing them again marks the pages as dirty, so that the sync reports whether they reach the disk. Older journals
 /// need no such treatment, because they were synced before the next one was created.
-pub(crate) fn rewrite_newest_journal(folder: &Path, faults: &Faults) -> Result<(), StorageError> {
-    let Some((_, path)) = journals(folder)?.pop() else {
+pub(crate) fn rewrite_newest_journal(dir: &Path, faults: &Faults) -> Result<(), StorageError> {
+    let Some((_, path)) = list_journals(dir)?.pop() else {
         return Ok(());
     };
     let error = |source| StorageError::file("cannot write", &path, source);
-    faults.at(FailPoint::JournalWrittenAgain).map_err(error)?;
+    faults
+        .check_failpoint(FailPoint::JournalWrittenAgain)
+        .map_err(error)?;
     let file = File::options()
         .read(true)
         .write(true)
@@ -585,7 +587,7 @@ pub(crate) fn quarantine_and_truncate(
     });
     let copy = match copied {
         // Skip the copy on a full volume: preserving a write that was never acknowledged must not prevent startup.
-        Err(error) if error.is_full() && !whole => paths.quarantine_dir().join(name),
+        Err(error) if error.is_disk_full() && !whole => paths.quarantine_dir().join(name),
         copied => copied?,
     };
     truncate(cut, faults)?;
@@ -595,7 +597,7 @@ pub(crate) fn quarantine_and_truncate(
 /// Truncates a journal, and syncs the file and the directory.
 pub(crate) fn truncate(cut: &JournalTruncation, faults: &Faults) -> Result<(), StorageError> {
     let error = |source| StorageError::file("cannot truncate", &cut.path, source);
-    faults.at(FailPoint::JournalCut).map_err(error)?;
+    faults.check_failpoint(FailPoint::JournalCut).map_err(error)?;
     let file = File::options().write(true).open(&cut.path).map_err(error)?;
     file.set_len(cut.offset).map_err(error)?;
     file.sync_all().map_err(error)?;

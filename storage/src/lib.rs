@@ -26,10 +26,10 @@
 //!
 //! [`OpenedStorage`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
 //! entries for slow peers, [`Tables`] for the applier, [`Snapshots`] for creating and installing snapshots, and
-//! [`raft::Recovered`] for the core.
+//! [`raft::RecoveredState`] for the core.
 //!
 //! # Guarantees
-//! * After a [`Completion::Persisted`] the write is synced in the log. A term or vote is synced in the file `mark`,
+//! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the file `mark`,
 //!   too.
 //! * After a crash or power cut, opening the directory recovers everything that was reported as complete, or reports
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
@@ -103,7 +103,7 @@ pub use space::{InsufficientSpace, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};
 pub use verify::{VerificationReport, Verifier};
 pub use watermark::{Watermark, WatermarkFile};
-pub use writer::{Completion, LogWriter, SnapshotRejection, WriterHandle};
+pub use writer::{LogWriter, SnapshotRejection, WriterEvent, WriterHandle};
 
 /// Identifies a cluster. Generated randomly by the node that bootstraps the cluster. 0 means no cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -161,7 +161,7 @@ pub struct OpenedStorage {
     /// The cluster that the node left when it was forced to become the only member of a new one.
     pub former_cluster_id: Option<ClusterId>,
     /// The recovered state from which the Raft core starts.
-    pub recovered: raft::Recovered,
+    pub recovered: raft::RecoveredState,
     /// Reads log entries.
     pub reader: LogReader,
     /// Writes log entries, once its thread is started.

@@ -23,7 +23,7 @@ use raft::{Checksum, Entry, EntryId, Index, LogBase, Term};
 use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
-use crate::hard_state::{BaseRecord, HardStateRecord};
+use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::internals::{self, Tree};
 use crate::{codec, database, journal};
 pub(crate) use chain::Chain;
@@ -37,7 +37,7 @@ const MEMTABLE_BYTES: u64 = 8 << 20;
 const SEALED_MEMTABLES_MAX: usize = 3;
 
 /// Upper estimate of the size that fjall counts for a row besides its key and value.
-const ROW_BYTES: u64 = 96;
+const ROW_OVERHEAD_BYTES: u64 = 96;
 
 /// Minimum size of a memtable that is flushed when the log is idle. Many small tables would cost more than they save.
 pub(crate) const IDLE_FLUSH_BYTES_MIN: u64 = 256 << 10;
@@ -53,8 +53,8 @@ const BLOCK_BYTES: u32 = 64 << 10;
 const CACHE_BYTES: u64 = 1 << 20;
 
 /// Keys of the `hard` keyspace.
-const HARD_KEY: &[u8] = b"hard";
-const BASE_KEY: &[u8] = b"base";
+const HARD_STATE_KEY: &[u8] = b"hard";
+const LOG_BASE_KEY: &[u8] = b"base";
 
 /// The open write-ahead log. Clones share the same database.
 #[derive(Clone)]
@@ -81,20 +81,16 @@ pub(crate) struct WalChange {
     /// Indices to delete. None of them is in `entries`.
     pub(crate) removed: Vec<u64>,
     pub(crate) hard: Option<HardStateRecord>,
-    pub(crate) base: Option<BaseRecord>,
+    pub(crate) base: Option<CompactionRecord>,
 }
 
 impl Wal {
     /// Opens or creates the database. An existing directory and its journals must have been scanned first.
-    pub(crate) fn open(
-        folder: &Path,
-        lock: &Arc<DataDirLock>,
-        has_worker: bool,
-    ) -> Result<Wal, StorageError> {
-        let open = Keyspaces::open(folder, has_worker).map_err(|source| StorageError::wal(folder, source))?;
+    pub(crate) fn open(dir: &Path, lock: &Arc<DataDirLock>, has_worker: bool) -> Result<Wal, StorageError> {
+        let open = Keyspaces::open(dir, has_worker).map_err(|source| StorageError::wal(dir, source))?;
         Ok(Wal {
             open: Arc::new(RwLock::new(Some(open))),
-            folder: folder.to_owned(),
+            folder: dir.to_owned(),
             _lock: lock.clone(),
         })
     }
@@ -117,14 +113,17 @@ impl Wal {
         Ok(())
     }
 
-    fn with<T>(&self, work: impl FnOnce(&Keyspaces) -> fjall::Result<T>) -> Result<T, StorageError> {
+    fn with_keyspaces<T>(
+        &self,
+        work: impl FnOnce(&Keyspaces) -> fjall::Result<T>,
+    ) -> Result<T, StorageError> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         let open = open.as_ref().ok_or(StorageError::Poisoned)?;
         work(open).map_err(|source| StorageError::wal(&self.folder, source))
     }
 
     pub(crate) fn has_worker(&self) -> bool {
-        self.with(|open| Ok(open.has_worker)).unwrap_or(false)
+        self.with_keyspaces(|open| Ok(open.has_worker)).unwrap_or(false)
     }
 
     /// Writes and syncs a batch.
@@ -135,8 +134,8 @@ impl Wal {
         let bytes = change.entries.iter().map(|entry| 8 + codec::encoded_len(entry));
         let bytes = bytes.sum::<usize>() + 8 * change.removed.len();
         let count = change.entries.len() + change.removed.len() + 2;
-        self.with(|open| {
-            open.ensure_memtable_capacity(bytes as u64 + count as u64 * ROW_BYTES)?;
+        self.with_keyspaces(|open| {
+            open.ensure_memtable_capacity(bytes as u64 + count as u64 * ROW_OVERHEAD_BYTES)?;
             let (log, hard) = (&open.log.keyspace, &open.hard.keyspace);
             let mut buffer = BytesMut::with_capacity(bytes);
             let mut batch = fjall::OwnedWriteBatch::with_capacity(open.db.clone(), count)
@@ -152,10 +151,10 @@ impl Wal {
                 batch.insert(log, key, buffer.split().freeze());
             }
             if let Some(record) = change.hard {
-                batch.insert(hard, HARD_KEY, record.encode());
+                batch.insert(hard, HARD_STATE_KEY, record.encode());
             }
             if let Some(record) = &change.base {
-                batch.insert(hard, BASE_KEY, record.encode());
+                batch.insert(hard, LOG_BASE_KEY, record.encode());
             }
             batch.commit()
         })
@@ -164,7 +163,7 @@ impl Wal {
     /// Flushes the memtables of an idle log to free memory and journals, if they are large enough to justify a table
     /// file. Does not wait for the flushes.
     pub(crate) fn flush_when_idle(&self) -> Result<(), StorageError> {
-        self.with(|open| {
+        self.with_keyspaces(|open| {
             let has_journals = open.db.journal_count() > 1;
             // The order matters: a journal can be deleted after both are flushed.
             for tree in [&open.hard, &open.log] {
@@ -179,47 +178,49 @@ impl Wal {
 
     /// Size of the memtables, which are written to tables before their journal is deleted.
     pub(crate) fn pending_bytes(&self) -> u64 {
-        let bytes = self.with(|open| Ok(internals::memtables_bytes(&open.db)));
+        let bytes = self.with_keyspaces(|open| Ok(internals::memtables_bytes(&open.db)));
         bytes.unwrap_or(0)
     }
 
     /// Returns an error if an earlier write, sync, flush or compaction has failed. fjall then accepts no more writes.
-    pub(crate) fn check(&self) -> Result<(), StorageError> {
-        self.with(|open| open.db.persist(PersistMode::Buffer))
+    pub(crate) fn check_not_poisoned(&self) -> Result<(), StorageError> {
+        self.with_keyspaces(|open| open.db.persist(PersistMode::Buffer))
     }
 
     /// Reads the hard state and the compaction point, which every valid log contains; `None` if one is missing or
     /// corrupt.
-    pub(crate) fn records(&self) -> Result<Option<(HardStateRecord, BaseRecord)>, StorageError> {
-        self.with(|open| {
-            let hard = open.hard.keyspace.get(HARD_KEY)?;
-            let base = open.hard.keyspace.get(BASE_KEY)?;
+    pub(crate) fn read_metadata_records(
+        &self,
+    ) -> Result<Option<(HardStateRecord, CompactionRecord)>, StorageError> {
+        self.with_keyspaces(|open| {
+            let hard = open.hard.keyspace.get(HARD_STATE_KEY)?;
+            let base = open.hard.keyspace.get(LOG_BASE_KEY)?;
             let hard = hard.and_then(|value| HardStateRecord::decode(&value));
-            Ok(hard.zip(base.and_then(|value| BaseRecord::decode(&value))))
+            Ok(hard.zip(base.and_then(|value| CompactionRecord::decode(&value))))
         })
     }
 
     /// The entry at `index`.
     pub(crate) fn entry(&self, index: Index) -> Result<Option<Entry>, StorageError> {
-        let value = self.with(|open| open.log.keyspace.get(index.0.to_be_bytes()))?;
+        let value = self.with_keyspaces(|open| open.log.keyspace.get(index.0.to_be_bytes()))?;
         Ok(value
             .and_then(|value| codec::decode(&Bytes::from(value)).ok())
             .map(|(entry, _)| entry))
     }
 
     /// All indices above `index` that have a key, whether or not the entry is intact.
-    pub(crate) fn indices_above(&self, index: Index) -> Result<Vec<u64>, StorageError> {
-        self.with(|open| {
-            let rows = open.rows_above(index);
+    pub(crate) fn indices_after_index(&self, index: Index) -> Result<Vec<u64>, StorageError> {
+        self.with_keyspaces(|open| {
+            let rows = open.rows_after_index(index);
             rows.map(|row| Ok(key_index(&row.key()?))).collect()
         })
     }
 
     /// Reads the chain of entries that follows `base`.
-    pub(crate) fn walk(&self, base: LogBase, keep_above: Index) -> Chain {
-        let mut chain = Chain::after(base);
-        let walked = self.with(|open| {
-            for row in open.rows_above(base.id.index) {
+    pub(crate) fn read_chain(&self, base: LogBase, keep_above: Index) -> Chain {
+        let mut chain = Chain::new(base);
+        let walked = self.with_keyspaces(|open| {
+            for row in open.rows_after_index(base.id.index) {
                 let (key, value) = row.into_inner()?;
                 if let Err(reason) = chain.push(key_index(&key), &Bytes::from(value), keep_above) {
                     chain.broken = Some(reason);
@@ -236,12 +237,12 @@ impl Wal {
     /// `first`: deleted tables can reappear after a crash, and only that record shows that they are obsolete.
     ///
     /// Does nothing if the volume has no space for the new manifest.
-    pub(crate) fn drop_before(&self, first: Index) -> Result<(), StorageError> {
-        self.with(|open| {
-            let dropped = open.log.drop_before(&first.0.to_be_bytes());
+    pub(crate) fn drop_compacted_tables(&self, first: Index) -> Result<(), StorageError> {
+        self.with_keyspaces(|open| {
+            let dropped = open.log.drop_tables_below_key(&first.0.to_be_bytes());
             Ok(
                 match dropped.map_err(|source| StorageError::wal(&self.folder, source)) {
-                    Err(error) if error.is_full() => database::manifest_in_use(&open.log).map(drop),
+                    Err(error) if error.is_disk_full() => database::manifest_in_use(&open.log).map(drop),
                     dropped => dropped,
                 },
             )
@@ -250,8 +251,8 @@ impl Wal {
 }
 
 impl Keyspaces {
-    fn open(folder: &Path, has_worker: bool) -> fjall::Result<Keyspaces> {
-        let db = database::open(folder, CACHE_BYTES, has_worker)?;
+    fn open(dir: &Path, has_worker: bool) -> fjall::Result<Keyspaces> {
+        let db = database::open(dir, CACHE_BYTES, has_worker)?;
         // The log is read in ranges of existing keys. So filters would be useless, and small blocks would only make
         // writing slower.
         let options = || {
@@ -296,7 +297,7 @@ impl Keyspaces {
         Ok(())
     }
 
-    fn rows_above(&self, index: Index) -> fjall::Iter {
+    fn rows_after_index(&self, index: Index) -> fjall::Iter {
         let range = (Bound::Excluded(index.0.to_be_bytes()), Bound::Unbounded);
         self.log.keyspace.range::<[u8; 8], _>(range)
     }
@@ -324,7 +325,7 @@ impl LogReader {
     }
 
     /// First index that is not compacted.
-    pub fn first(&self) -> Index {
+    pub fn first_index(&self) -> Index {
         Index(self.first.load(Ordering::Acquire))
     }
 
@@ -337,12 +338,12 @@ impl LogReader {
     pub fn entries(&self, range: Range<Index>, bytes_max: usize) -> Result<Vec<Entry>, ReadError> {
         let gone = || ReadError::Gone {
             asked: range.start,
-            first: self.first(),
+            first: self.first_index(),
         };
-        if range.start < self.first() {
+        if range.start < self.first_index() {
             return Err(gone());
         }
-        let rows = self.wal.with(|open| {
+        let rows = self.wal.with_keyspaces(|open| {
             // A consistent view: a batch being committed is visible completely or not at all.
             let view = open.log.snapshot();
             let keys = range.start.0.to_be_bytes()..range.end.0.to_be_bytes();
@@ -382,7 +383,7 @@ impl LogReader {
             entries.push(entry);
         }
         // The log was compacted during the read, so these entries may be obsolete ones.
-        if entries.is_empty() || range.start < self.first() {
+        if entries.is_empty() || range.start < self.first_index() {
             return Err(gone());
         }
         Ok(entries)
@@ -390,7 +391,7 @@ impl LogReader {
 }
 
 /// The compaction point of a log that begins after this entry.
-pub(crate) fn base_of(entry: &Entry) -> LogBase {
+pub(crate) fn entry_position(entry: &Entry) -> LogBase {
     LogBase {
         id: entry.id,
         checksum: entry.checksum,

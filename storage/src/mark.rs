@@ -55,11 +55,11 @@ pub struct Mark {
     /// Last entry of the newest snapshot to which the log was reset; (0, 0) if there is none.
     pub snapshot: EntryId,
     /// The cluster to which this node belonged before it was forced to become the only member of a new one
-    /// ([`crate::recover::force_single`]). Members of the previous cluster that connect to it receive instructions for
+    /// ([`crate::recover::force_single_node`]). Members of the previous cluster that connect to it receive instructions for
     /// rejoining.
     pub former_cluster_id: Option<ClusterId>,
     /// Whether this node is suspect (may have lost data) because its data directory is an older copy
-    /// (`DataDir::mark_old_copy`). In this case the other members have the missing entries, even members that are
+    /// (`DataDir::mark_as_stale_copy`). In this case the other members have the missing entries, even members that are
     /// unknown in the older directory. Only valid while the node is suspect.
     pub is_old_copy: bool,
 }
@@ -241,10 +241,10 @@ impl MarkFile {
             writes: 0,
             faults: faults.clone(),
         };
-        this.write_both(mark)?;
+        this.write_both_slots(mark)?;
         this.file.sync_all().map_err(error)?;
-        if let Some(folder) = path.parent() {
-            crate::dir::sync_directory(folder)?;
+        if let Some(dir) = path.parent() {
+            crate::dir::sync_directory(dir)?;
         }
         Ok(this)
     }
@@ -274,7 +274,7 @@ impl MarkFile {
     }
 
     /// Number of synced writes since the file was opened.
-    pub(crate) fn writes(&self) -> u64 {
+    pub(crate) fn write_count(&self) -> u64 {
         self.writes
     }
 
@@ -283,21 +283,21 @@ impl MarkFile {
         let sequence = self.sequence + 1;
         let slot = encode_slot(sequence, &mark);
         let error = |source| StorageError::file("cannot write", &self.path, source);
-        self.faults.at(FailPoint::MarkWrite).map_err(error)?;
+        self.faults.check_failpoint(FailPoint::MarkWrite).map_err(error)?;
         self.file
             .write_all_at(&slot, (sequence % 2) * SLOT_STRIDE)
             .map_err(error)?;
-        self.faults.at(FailPoint::MarkSync).map_err(error)?;
+        self.faults.check_failpoint(FailPoint::MarkSync).map_err(error)?;
         self.file.sync_data().map_err(error)?;
         self.sequence = sequence;
         self.mark = mark;
         self.writes += 1;
-        self.faults.at(FailPoint::MarkSynced).map_err(error)
+        self.faults.check_failpoint(FailPoint::MarkSynced).map_err(error)
     }
 
     /// Writes and syncs one slot after the other. Used to record possible data loss, which must not be forgotten if one
     /// slot is corrupted later, and to repair an unreadable slot.
-    pub(crate) fn write_both(&mut self, mark: Mark) -> Result<(), StorageError> {
+    pub(crate) fn write_both_slots(&mut self, mark: Mark) -> Result<(), StorageError> {
         self.write(mark)?;
         self.write(mark)
     }

@@ -30,7 +30,10 @@ pub(crate) fn is_only_voter(memberships: &[(Index, Configuration)], node: NodeId
 }
 
 /// The membership in effect at `index`: the last one at or before it.
-pub(crate) fn effective_at(memberships: &[(Index, Configuration)], index: Index) -> Option<&Configuration> {
+pub(crate) fn membership_at_index(
+    memberships: &[(Index, Configuration)],
+    index: Index,
+) -> Option<&Configuration> {
     memberships
         .iter()
         .rev()

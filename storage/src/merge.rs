@@ -21,7 +21,7 @@ use crate::incremental_sync::sync_new_tables;
 use crate::space::InsufficientSpace;
 use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
-use plan::{LEVELED_RUNS, MERGE_HEADROOM_BYTES, MergePlan, SCAN_BYTES_MAX};
+use plan::{LEVELED_TRIGGER_RUNS, MERGE_HEADROOM_BYTES, MergePlan, SCAN_BYTES_MAX};
 
 /// Interval at which the thread checks for work without being woken.
 const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// When space is low, the thread pauses for a multiple of a merge's duration if the merge failed or was smaller than
 /// this. Otherwise, with a large state, a slow sequence of deletions would keep the disk permanently busy.
 const SMALL_MERGE_BYTES: u64 = 1 << 20;
-const PAUSE_FACTOR: u32 = 2;
+const MERGE_PAUSE_FACTOR: u32 = 2;
 
 /// Size of a row in a table besides key and value: lengths, sequence number, and its share of index and filter.
 const ROW_OVERHEAD_BYTES: usize = 32;
@@ -69,8 +69,8 @@ impl Store {
             if !is_open && (!self.must_merge_large_rows() || self.check().is_err()) {
                 break;
             }
-            self.remove_unfinished()?;
-            let (begun, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_MERGE_BYTES);
+            self.remove_unfinished_tables()?;
+            let (started, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_MERGE_BYTES);
             let stuck = match self.run_due_merges(&mut counted) {
                 Ok(stuck) => stuck,
                 Err(StorageError::NoRoom(no_room)) => Some(BlockedMerge {
@@ -80,12 +80,12 @@ impl Store {
                 Err(_) if !self.verifier.verify_now().state.is_empty() => None,
                 Err(error) => return Err(error),
             };
-            self.remove_unfinished()?;
+            self.remove_unfinished_tables()?;
             self.tree
-                .release_replaced()
-                .map_err(|source| self.error(source))?;
+                .delete_replaced_tables()
+                .map_err(|source| self.convert_error(source))?;
             self.report_next_merge_cost();
-            let was_stuck = self.set_stuck(stuck);
+            let was_stuck = self.set_blocked_merge(stuck);
             if let Some(BlockedMerge { no_room, .. }) = stuck.filter(|_| !was_stuck) {
                 tracing::warn!(
                     folder = %self.folder.display(),
@@ -93,7 +93,7 @@ impl Store {
                 );
             }
             if stuck.is_some() || (self.room.is_low_on_space() && is_little) {
-                self.pause(begun.elapsed() * PAUSE_FACTOR);
+                self.pause(started.elapsed() * MERGE_PAUSE_FACTOR);
             }
         }
         Ok(())
@@ -110,18 +110,22 @@ impl Store {
             return self.merge_to_free_space(counted);
         }
         let levels = self.tree.levels();
-        let garbage = self.is_quiet().then(|| self.garbage_bytes.load(Relaxed));
-        let ample_bytes = levels.cost(levels.regular_plan()) + MERGE_HEADROOM_BYTES;
+        let garbage = self.is_idle().then(|| self.garbage_bytes.load(Relaxed));
+        let ample_bytes = levels.merge_output_bytes_max(levels.regular_plan()) + MERGE_HEADROOM_BYTES;
         let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
-            || self.room.check_merge(ample_bytes).is_err();
+            || self.room.check_space_for_merge(ample_bytes).is_err();
         let due = match self.must_merge_large_rows() {
             true => Some(MergePlan::All),
             false => levels.plan(garbage, is_tight, SystemTime::now()),
         };
         // The volume only reserves space for the regular merge of a large state.
-        let fitting = due.filter(|plan| self.room.check_merge(levels.cost(*plan)).is_ok());
+        let fitting = due.filter(|plan| {
+            self.room
+                .check_space_for_merge(levels.merge_output_bytes_max(*plan))
+                .is_ok()
+        });
         match fitting.or_else(|| levels.plan(None, is_tight, SystemTime::now())) {
-            Some(MergePlan::All) => self.merge(MergePlan::All, levels.all_bytes())?,
+            Some(MergePlan::All) => self.merge(MergePlan::All, levels.total_bytes())?,
             Some(MergePlan::Leveled) => self.merge_levels()?,
             None => {}
         }
@@ -133,18 +137,21 @@ impl Store {
     fn must_merge_large_rows(&self) -> bool {
         let largest_bytes = self.largest_rows_bytes.load(Relaxed);
         let is_due = self.tree.levels().has_large_rows(largest_bytes);
-        is_due && !self.room.is_low_on_space() && (self.is_quiet() || self.is_closing())
+        is_due && !self.room.is_low_on_space() && (self.is_idle() || self.is_closing())
     }
 
     /// Runs fjall's leveled strategy until it has nothing left to merge.
     fn merge_levels(&self) -> Result<(), StorageError> {
         loop {
             let before = self.tree.manifest_number();
-            self.merge(MergePlan::Leveled, self.tree.levels().cost(MergePlan::Leveled))?;
+            self.merge(
+                MergePlan::Leveled,
+                self.tree.levels().merge_output_bytes_max(MergePlan::Leveled),
+            )?;
             if self.tree.manifest_number() == before || self.is_closing() {
                 return Ok(());
             }
-            self.remove_unfinished()?;
+            self.remove_unfinished_tables()?;
         }
     }
 
@@ -154,18 +161,18 @@ impl Store {
         counted: &mut Option<FullMergeEstimate>,
     ) -> Result<Option<BlockedMerge>, StorageError> {
         let (index, levels) = (self.stored_index(), self.tree.levels());
-        let mut cost_bytes = levels.all_bytes();
-        if cost_bytes > 0 && self.room.check_merge(cost_bytes).is_err() {
+        let mut cost_bytes = levels.total_bytes();
+        if cost_bytes > 0 && self.room.check_space_for_merge(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case far less is written.
             let FullMergeEstimate {
                 stored_bytes, live, ..
             } = *counted.insert(self.count_rows(*counted)?);
             cost_bytes = stored_bytes;
-            if let Err(no_room) = self.room.check_merge(cost_bytes) {
-                self.set_live(live);
-                let removals_help = self.room.check_merge(live.bytes).is_ok();
+            if let Err(no_room) = self.room.check_space_for_merge(cost_bytes) {
+                self.set_live_rows_size(live);
+                let removals_help = self.room.check_space_for_merge(live.bytes).is_ok();
                 if removals_help {
-                    self.seal_if_at_least(1)?;
+                    self.seal_buffer_if_large_enough(1)?;
                 }
                 return Ok(Some(BlockedMerge {
                     no_room,
@@ -176,25 +183,25 @@ impl Store {
         if !levels.is_merged() {
             self.merge(MergePlan::All, cost_bytes)?;
         }
-        let bytes = self.tree.levels().all_bytes();
-        self.set_live(LiveRowsSize { bytes, index });
+        let bytes = self.tree.levels().total_bytes();
+        self.set_live_rows_size(LiveRowsSize { bytes, index });
         Ok(None)
     }
 
     fn merge(&self, plan: MergePlan, cost_bytes: u64) -> Result<(), StorageError> {
-        self.room.check_merge(cost_bytes)?;
-        self.set_stuck(None);
+        self.room.check_space_for_merge(cost_bytes)?;
+        self.set_blocked_merge(None);
         let counters = [&self.garbage_bytes, &self.largest_rows_bytes].map(|it| (it, it.load(Relaxed)));
         let merge = || match plan {
             MergePlan::All => self.tree.merge_all(),
-            MergePlan::Leveled => self.tree.merge_leveled(LEVELED_RUNS),
+            MergePlan::Leveled => self.tree.merge_leveled(LEVELED_TRIGGER_RUNS),
         };
         let tables = self.tree.keyspace.path().join("tables");
         self.write_tables(cost_bytes, || {
             let merged = self
                 .room
                 .track_merge(cost_bytes, || sync_new_tables(&tables, merge));
-            merged.map_err(|source| self.error(source))
+            merged.map_err(|source| self.convert_error(source))
         })?;
         if plan == MergePlan::All {
             for (counter, merged_bytes) in counters {
@@ -214,7 +221,7 @@ impl Store {
         }
         let (mut stored_bytes, mut bytes) = (0, 0);
         for row in snapshot.iter(&self.tree.keyspace) {
-            let (key, value) = row.into_inner().map_err(|source| self.error(source))?;
+            let (key, value) = row.into_inner().map_err(|source| self.convert_error(source))?;
             let row_bytes = |value: &[u8]| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64;
             let newer = gathered
                 .get(&key)
@@ -232,6 +239,7 @@ impl Store {
     /// Reports the maximum output size of the next merge to the disk space check.
     pub(crate) fn report_next_merge_cost(&self) {
         let levels = self.tree.levels();
-        self.room.set_next_merge_cost(levels.cost(levels.regular_plan()));
+        self.room
+            .set_next_merge_cost(levels.merge_output_bytes_max(levels.regular_plan()));
     }
 }

@@ -105,7 +105,7 @@ impl WriterMetrics {
         }
     }
 
-    pub(crate) fn batch(&self, entries: u64, bytes: u64, took: Duration) {
+    pub(crate) fn record_batch(&self, entries: u64, bytes: u64, took: Duration) {
         self.syncs.fetch_add(1, Relaxed);
         self.sync_us
             .record(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));

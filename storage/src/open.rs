@@ -24,7 +24,7 @@ mod state;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use raft::{Boot, HardState, Identity, Recovered};
+use raft::{Boot, HardState, Identity, RecoveredState};
 
 use crate::ballast::Ballast;
 use crate::data_dir::DataDir;
@@ -57,13 +57,13 @@ pub(crate) enum OpenMode {
     AcceptLoss,
 }
 
-pub(crate) fn open(folder: DataDir, options: Options, mode: OpenMode) -> Result<OpenedStorage, OpenError> {
-    log::finish_rewrite(&folder.paths)?;
+pub(crate) fn open(dir: DataDir, options: Options, mode: OpenMode) -> Result<OpenedStorage, OpenError> {
+    log::finish_rewrite(&dir.paths)?;
     let (log_survey, state_survey) = (
-        scan_database(&folder.paths, Database::Wal)?,
-        scan_database(&folder.paths, Database::State)?,
+        scan_database(&dir.paths, Database::Wal)?,
+        scan_database(&dir.paths, Database::State)?,
     );
-    let mut opening = Opening::begin(folder, &options, mode)?;
+    let mut opening = OpenContext::begin(dir, &options, mode)?;
     let mut log = opening.open_log(log_survey)?;
     let state = opening.open_state(state_survey, &log)?;
     if let Ok(tables) = &state {
@@ -71,7 +71,7 @@ pub(crate) fn open(folder: DataDir, options: Options, mode: OpenMode) -> Result<
         opening.skip_corrupt_prefix(&mut log, tables)?;
     }
     opening.check_chain(&log)?;
-    opening.check_mark(&mut log)?;
+    opening.check_synced_position(&mut log)?;
     let tables = opening.recover_state(&mut log, state)?;
     let (log, hard_state) = opening.rewrite_log_tail(log)?;
     opening.finish(log, tables, hard_state)
@@ -80,13 +80,13 @@ pub(crate) fn open(folder: DataDir, options: Options, mode: OpenMode) -> Result<
 /// Detects corruption that would prevent a database from being opened, and checks the permissions of its files.
 fn scan_database(paths: &Paths, database: Database) -> Result<DatabaseScan, StorageError> {
     database::check_writable(&paths.root)?;
-    let survey = DatabaseScan::with_quick_checks(&paths.of(database), database)?;
+    let survey = DatabaseScan::with_quick_checks(&paths.database_dir(database), database)?;
     survey.check_permissions()?;
     Ok(survey)
 }
 
 /// State while a data directory is being opened.
-struct Opening {
+struct OpenContext {
     folder: DataDir,
     mode: OpenMode,
     mark_file: MarkFile,
@@ -106,8 +106,8 @@ struct Opening {
     findings: Vec<Finding>,
 }
 
-impl Opening {
-    fn begin(folder: DataDir, options: &Options, mode: OpenMode) -> Result<Opening, OpenError> {
+impl OpenContext {
+    fn begin(folder: DataDir, options: &Options, mode: OpenMode) -> Result<OpenContext, OpenError> {
         if let (Some(expected), Some((found, _, _))) = (options.node_id, folder.identity())
             && expected != found
         {
@@ -118,9 +118,9 @@ impl Opening {
                 expected,
             });
         }
-        let memberships = membership::load(&folder.paths.members())?.unwrap_or_default();
+        let memberships = membership::load(&folder.paths.members_file())?.unwrap_or_default();
         let mut findings = Vec::new();
-        let (mark, mark_file, one_slot_bad) = find_mark(&folder, mode, &memberships, &mut findings)?;
+        let (mark, mark_file, one_slot_bad) = load_mark_file(&folder, mode, &memberships, &mut findings)?;
         if folder.format.is_none() {
             findings.push(Finding::FormatRestored);
         }
@@ -137,7 +137,7 @@ impl Opening {
             dir::move_to_quarantine(&folder.paths, &path)?;
             findings.push(Finding::SnapshotDamaged(path));
         }
-        Ok(Opening {
+        Ok(OpenContext {
             memberships,
             folder,
             mode,
@@ -178,7 +178,7 @@ impl Opening {
                 suspicion: self.suspicion,
                 ..self.mark
             };
-            self.mark_file.write_both(mark)?;
+            self.mark_file.write_both_slots(mark)?;
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl Opening {
         })
     }
 
-    /// Like [`Opening::fail_if_only_voter`], for corruption that every startup will detect again. No data loss is
+    /// Like [`OpenContext::fail_if_only_voter`], for corruption that every startup will detect again. No data loss is
     /// recorded, so that the node starts once the files are repaired.
     fn fail_if_corrupt_only_voter(&self, reason: &str) -> Result<(), OpenError> {
         if self.mode == OpenMode::Normal && membership::is_only_voter(&self.memberships, self.mark.node_id) {
@@ -225,7 +225,7 @@ impl Opening {
             return Ok(found);
         }
         for keyspace in &found.without_manifest {
-            if Manifest::restore_current(keyspace)? {
+            if Manifest::restore_current_file(keyspace)? {
                 self.findings.push(Finding::Rewritten(keyspace.join("current")));
             }
         }
@@ -256,7 +256,7 @@ impl Opening {
         if let Some(damage) = log.damage.take() {
             return Ok((self.rewrite_log(log, &change, damage)?, hard_state));
         }
-        let removed = log.wal.indices_above(last)?;
+        let removed = log.wal.indices_after_index(last)?;
         if !removed.is_empty() {
             let count = removed.len();
             self.findings.push(Finding::EntriesRemoved { after: last, count });
@@ -270,7 +270,7 @@ impl Opening {
         // Without free space, the in-place rewrite of the journal has to suffice.
         let has_room = self
             .room
-            .check_run(above.iter().map(|it| it.size_bytes() as u64).sum())
+            .check_space_for_run(above.iter().map(|it| it.size_bytes() as u64).sum())
             .is_ok();
         if !log.restart && has_room {
             change.entries = above;
@@ -334,15 +334,15 @@ impl Opening {
             snapshot,
             ..self.mark
         };
-        self.mark_file.write_both(mark)?;
-        let cluster_id = self.restore_format()?;
+        self.mark_file.write_both_slots(mark)?;
+        let cluster_id = self.restore_format_file()?;
         let paths = &self.folder.paths;
         let is_moved = |it: &Finding| matches!(it, Finding::StateMoved { .. } | Finding::LogMoved { .. });
         database::dispose_of_orphans(
             paths,
             self.reason.is_none() && !self.findings.iter().any(is_moved),
         )?;
-        let recovered = self.recovered(&log, &tables, hard_state, &memberships);
+        let recovered = self.recovered_state(&log, &tables, hard_state, &memberships);
         let first = Arc::new(AtomicU64::new(log.base.base.id.index.0 + 1));
         let writer = LogWriter {
             state: WriterState {
@@ -360,7 +360,7 @@ impl Opening {
                 room: self.room.clone(),
                 ballast: self.ballast,
                 lock: self.folder.lock.clone(),
-                members_path: paths.members(),
+                members_path: paths.members_file(),
                 metrics: Arc::new(WriterMetrics::new()),
                 faults: self.folder.faults.clone(),
             },
@@ -383,17 +383,17 @@ impl Opening {
     }
 
     /// The initial state for the Raft core.
-    fn recovered(
+    fn recovered_state(
         &self,
         log: &Log,
         tables: &Tables,
         hard_state: HardState,
         memberships: &Memberships,
-    ) -> Recovered {
-        let applied = tables.applied().id.index;
+    ) -> RecoveredState {
+        let applied = tables.applied_position().id.index;
         let commit = hard_state.commit.max(applied);
         let last = log.last();
-        Recovered {
+        RecoveredState {
             hard_state: HardState { commit, ..hard_state },
             base: log.base.base,
             terms: if log.restart {
@@ -426,7 +426,7 @@ impl Opening {
                 folder: self.folder.paths.root.clone(),
             });
         }
-        let members = self.folder.paths.members();
+        let members = self.folder.paths.members_file();
         // Do not rewrite an unchanged file, so that startup needs no space on a full disk.
         if membership::load(&members)?.as_ref() != Some(&memberships) {
             membership::store(&members, &memberships, &self.folder.faults)?;
@@ -435,7 +435,7 @@ impl Opening {
     }
 
     /// Writes the FORMAT file if it is missing or corrupt. Returns the cluster ID of this directory.
-    fn restore_format(&self) -> Result<crate::ClusterId, OpenError> {
+    fn restore_format_file(&self) -> Result<crate::ClusterId, OpenError> {
         if let Some(format) = self.folder.format {
             return Ok(self.mark.cluster_id.unwrap_or(format.cluster_id));
         }
@@ -461,30 +461,30 @@ impl Opening {
 /// Loads and opens the file `mark`, which records the last fsynced log position. If it is unreadable, the node cannot
 /// know whether its log has lost its tail. The file is then recreated with the identity from the FORMAT file, and the
 /// node becomes suspect (possible data loss). For the only voter, this requires the operator's confirmation.
-fn find_mark(
-    folder: &DataDir,
+fn load_mark_file(
+    dir: &DataDir,
     mode: OpenMode,
     memberships: &Memberships,
     findings: &mut Vec<Finding>,
 ) -> Result<(Mark, MarkFile, bool), OpenError> {
-    let path = folder.paths.mark();
+    let path = dir.paths.mark_file();
     if let Slots::Read {
         mark,
         sequence,
         one_bad,
-    } = folder.slots
+    } = dir.slots
     {
-        let file = MarkFile::open(&path, mark, sequence, &folder.faults)?;
+        let file = MarkFile::open(&path, mark, sequence, &dir.faults)?;
         return Ok((mark, file, one_bad));
     }
     let lost = || OpenError::MarkLost {
-        folder: folder.paths.root.clone(),
+        folder: dir.paths.root.clone(),
     };
-    let format = folder.format.ok_or_else(lost)?;
+    let format = dir.format.ok_or_else(lost)?;
     if mode == OpenMode::Normal && membership::is_only_voter(memberships, format.node_id) {
         return Err(lost());
     }
-    let boot = unused_boot(folder)?;
+    let boot = unused_boot_number(dir)?;
     let since = Boot(boot.0 + 1);
     let reason = "the log checkpoint file (`mark`) is missing or corrupt".to_owned();
     findings.push(Finding::Suspect { since, reason });
@@ -496,8 +496,8 @@ fn find_mark(
         suspicion: Some(since),
         ..Mark::default()
     };
-    dir::move_to_quarantine(&folder.paths, &path)?;
-    let file = MarkFile::create(&path, mark, &folder.faults)?;
+    dir::move_to_quarantine(&dir.paths, &path)?;
+    let file = MarkFile::create(&path, mark, &dir.faults)?;
     Ok((mark, file, false))
 }
 
@@ -505,8 +505,8 @@ fn find_mark(
 /// ones, because the state machine ignores operations with lower boot numbers. The Unix time in seconds satisfies this,
 /// as no node restarts once per second for long. It is taken from the modification time of the lock file, which was
 /// just written.
-fn unused_boot(folder: &DataDir) -> Result<Boot, OpenError> {
-    let lock = folder.paths.lock();
+fn unused_boot_number(dir: &DataDir) -> Result<Boot, OpenError> {
+    let lock = dir.paths.lock();
     let written = std::fs::metadata(&lock).and_then(|metadata| metadata.modified());
     let written = written.map_err(|source| OpenError::io("cannot read", lock, source))?;
     let since_1970 = written.duration_since(std::time::UNIX_EPOCH);

@@ -14,10 +14,12 @@ use self::unix as system;
 #[cfg(windows)]
 use self::windows as system;
 
-pub use self::system::{FileExt, exhausted_limit, private_dir_builder, private_file, sync_directory};
+pub use self::system::{
+    FileExt, exhausted_file_limit, private_dir_builder, private_file_options, sync_directory,
+};
 pub(crate) use self::system::{
     allocate, allocated_bytes, check_writable, evict_from_page_cache, is_open_file_limit_reached,
-    is_same_file, next_data, space_probe,
+    is_same_file, next_data_offset, space_probe,
 };
 
 /// A limit on the number of open files.

@@ -15,7 +15,7 @@ use crate::data_dir::DataDir;
 use crate::dir::{self, FORMAT_VERSION, Format};
 use crate::error::OpenError;
 use crate::hard_state::HardStateRecord;
-use crate::log::{WalChange, base_of};
+use crate::log::{WalChange, entry_position};
 use crate::mark::{Mark, Slots};
 use crate::open::{self, OpenMode};
 use crate::{ClusterId, Finding, OpenedStorage, Options, Paths, StateLayout, membership};
@@ -30,8 +30,8 @@ pub use unquarantine::{UnquarantineReport, unquarantine};
 /// # Errors
 /// An OS error, which says nothing about the integrity of the data.
 pub fn is_data_intact(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, OpenError> {
-    let opened = DataDir::open(dir).and_then(|folder| match folder.stage()? {
-        crate::InitStage::Formed => folder.start(options(layout)).map(Some),
+    let opened = DataDir::open(dir).and_then(|directory| match directory.stage()? {
+        crate::InitStage::Formed => directory.start(options(layout)).map(Some),
         _ => Ok(None),
     });
     match opened {
@@ -48,7 +48,7 @@ fn has_unrepairable_corruption(opened: &OpenedStorage) -> bool {
         && !opened.tables.verifier().verify_now().state.is_empty()
 }
 
-/// Result of [`accept_loss`] or [`force_single`].
+/// Result of [`accept_loss`] or [`force_single_node`].
 #[derive(Clone, Debug)]
 pub struct RecoveryReport {
     /// Problems that were found, and how they were handled.
@@ -94,11 +94,11 @@ pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recover
 /// Quarantines data whose owner is unknown because both files that identify the node (`FORMAT` and `mark`) are missing.
 /// This leaves an empty directory.
 fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenError> {
-    let folder = DataDir::open(dir)?;
-    if !matches!(folder.stage(), Err(OpenError::UnknownData { .. })) {
+    let directory = DataDir::open(dir)?;
+    if !matches!(directory.stage(), Err(OpenError::UnknownData { .. })) {
         return Ok(None);
     }
-    let paths = &folder.paths;
+    let paths = &directory.paths;
     let reason =
         "neither the FORMAT file nor the log checkpoint file (`mark`) identifies the node".to_owned();
     let mut findings = Vec::new();
@@ -108,7 +108,12 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
             moved,
         });
     }
-    for path in [paths.state(), paths.snapshots(), paths.members(), paths.mark()] {
+    for path in [
+        paths.state(),
+        paths.snapshots(),
+        paths.members_file(),
+        paths.mark_file(),
+    ] {
         if let Some(moved) = dir::move_to_quarantine(paths, &path)? {
             findings.push(Finding::StateMoved {
                 reason: reason.clone(),
@@ -134,7 +139,7 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
 ///
 /// # Errors
 /// As [`accept_loss`], or the node does not know any membership.
-pub fn force_single(
+pub fn force_single_node(
     dir: impl AsRef<Path>,
     cluster_id: ClusterId,
     layout: StateLayout,
@@ -181,7 +186,7 @@ pub fn force_single(
     );
     opened.recovered.last = entry.id;
     let report = report(&opened, synced_before);
-    write_forced(&paths, opened, entry, configuration, cluster_id)?;
+    write_single_node_cluster(&paths, opened, entry, configuration, cluster_id)?;
     Ok(report)
 }
 
@@ -189,7 +194,7 @@ pub fn force_single(
 /// old cluster, and the command must be repeated. If the membership were written first, the node could start as the
 /// only voter of the old cluster, whose other members may still be running. Then writes the log, the complete file
 /// `mark`, and finally the FORMAT file.
-fn write_forced(
+fn write_single_node_cluster(
     paths: &Paths,
     opened: OpenedStorage,
     entry: Entry,
@@ -204,14 +209,14 @@ fn write_forced(
         vote: None,
         commit: state.hard.commit,
     };
-    let synced = base_of(&entry);
+    let synced = entry_position(&entry);
     let mark = *state.mark.mark();
     let mark = Mark {
         cluster_id: Some(cluster_id),
         former_cluster_id: mark.cluster_id,
         ..mark
     };
-    state.mark.write_both(mark)?;
+    state.mark.write_both_slots(mark)?;
     state.memberships.push((entry.id.index, configuration));
     state.wal.commit(&WalChange {
         entries: vec![entry],
@@ -221,8 +226,8 @@ fn write_forced(
         }),
         ..WalChange::default()
     })?;
-    membership::store(&paths.members(), &state.memberships, &state.faults)?;
-    state.mark.write_both(Mark {
+    membership::store(&paths.members_file(), &state.memberships, &state.faults)?;
+    state.mark.write_both_slots(Mark {
         term,
         vote: None,
         synced,
@@ -247,13 +252,13 @@ fn options(layout: StateLayout) -> Options {
 }
 
 fn repair(dir: impl AsRef<Path>, layout: StateLayout) -> Result<(OpenedStorage, Option<Index>), OpenError> {
-    let folder = DataDir::open(dir)?;
-    let synced_before = match folder.slots {
+    let directory = DataDir::open(dir)?;
+    let synced_before = match directory.slots {
         Slots::Read { mark, .. } => Some(mark.synced.id.index),
         Slots::Missing | Slots::Lost => None,
     };
     Ok((
-        open::open(folder, options(layout), OpenMode::AcceptLoss)?,
+        open::open(directory, options(layout), OpenMode::AcceptLoss)?,
         synced_before,
     ))
 }

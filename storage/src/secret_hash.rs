@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use foldhash::SharedSeed;
 use foldhash::fast::{FoldHasher, SeedableRandomState};
 
-static SHARED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random()));
+static SHARED_SEED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random_seed()));
 
 /// Builds hashers with a secret seed. Each map has a different seed.
 #[derive(Clone)]
@@ -19,7 +19,7 @@ pub struct SecretHash(SeedableRandomState);
 
 impl Default for SecretHash {
     fn default() -> SecretHash {
-        SecretHash(SeedableRandomState::with_seed(random(), &SHARED))
+        SecretHash(SeedableRandomState::with_seed(random_seed(), &SHARED_SEED))
     }
 }
 
@@ -38,7 +38,7 @@ impl fmt::Debug for SecretHash {
 }
 
 /// Returns a random number: the standard library's hash of an empty input, whose keys come from the OS random source.
-fn random() -> u64 {
+fn random_seed() -> u64 {
     RandomState::new().hash_one(())
 }
 

@@ -43,7 +43,7 @@ const CREATING_FILE: &str = "making.tmp";
 const RECEIVING_FILE: &str = "receiving.tmp";
 
 /// Callback that receives the complete key and the value of a row.
-pub(crate) type PutRow<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
+pub(crate) type RowCallback<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
 
 /// The snapshots of a data directory. Clones share the same state.
 #[derive(Clone)]
@@ -67,15 +67,15 @@ impl Snapshots {
     /// Scans the directory for the newest snapshot. Deletes older and unfinished files. Returns the files whose name or
     /// header cannot be read.
     pub(crate) fn open(
-        folder: &Path,
+        dir: &Path,
         room: &Arc<DiskBudget>,
         faults: &Faults,
     ) -> Result<(Snapshots, Vec<PathBuf>), StorageError> {
-        dir::create_directory_durably(folder)?;
-        let error = |source| StorageError::file("cannot read", folder, source);
+        dir::create_directory_durably(dir)?;
+        let error = |source| StorageError::file("cannot read", dir, source);
         let mut files: Vec<SnapshotFile> = Vec::new();
         let mut damaged = Vec::new();
-        for entry in fs::read_dir(folder).map_err(error)? {
+        for entry in fs::read_dir(dir).map_err(error)? {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
                 // An unfinished file, which is useless.
@@ -101,7 +101,7 @@ impl Snapshots {
             verified: None,
         };
         let inner = Inner {
-            folder: folder.to_owned(),
+            folder: dir.to_owned(),
             room: Arc::clone(room),
             faults: faults.clone(),
             state: Mutex::new(state),
@@ -138,7 +138,7 @@ impl Snapshots {
         view: &TablesView,
         configuration: &Configuration,
     ) -> Result<SnapshotMeta, StorageError> {
-        let point = view.applied();
+        let point = view.applied_position();
         if let Some(meta) = self.latest().filter(|meta| meta.last == point.id) {
             return Ok(meta);
         }
@@ -154,12 +154,12 @@ impl Snapshots {
         &self,
         point: LogBase,
         configuration: &Configuration,
-        fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
+        fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
         let tmp = self.0.folder.join(CREATING_FILE);
         let made = self.write(&tmp, point, configuration, fill);
         if made.is_err() {
-            remove_unfinished(&tmp);
+            remove_unfinished_file(&tmp);
         }
         made
     }
@@ -167,7 +167,12 @@ impl Snapshots {
     /// Checks whether there is enough disk space for the rows of `view`. If necessary, the previous snapshot is
     /// deleted, since the tables and the log contain all of its data.
     fn ensure_disk_space(&self, view: &TablesView) -> Result<(), InsufficientSpace> {
-        if self.0.room.check_snapshot(view.size_bytes_max()).is_ok() {
+        if self
+            .0
+            .room
+            .check_space_for_snapshot(view.size_bytes_max())
+            .is_ok()
+        {
             return Ok(());
         }
         // The tables may contain many removed or replaced rows, so only the size that will be written counts.
@@ -175,7 +180,7 @@ impl Snapshots {
         let needed_bytes = rows
             .map(|(key, value)| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64)
             .sum();
-        let Err(no_room) = self.0.room.check_snapshot(needed_bytes) else {
+        let Err(no_room) = self.0.room.check_space_for_snapshot(needed_bytes) else {
             return Ok(());
         };
         let older = self
@@ -183,8 +188,8 @@ impl Snapshots {
             .latest
             .take_if(|older| no_room.free_bytes.saturating_add(older.meta.size_bytes) >= needed_bytes);
         let Some(older) = older else { return Err(no_room) };
-        remove_unfinished(&older.path);
-        self.0.room.check_snapshot(needed_bytes)
+        remove_unfinished_file(&older.path);
+        self.0.room.check_space_for_snapshot(needed_bytes)
     }
 
     fn write<E: From<StorageError>>(
@@ -192,10 +197,10 @@ impl Snapshots {
         tmp: &Path,
         point: LogBase,
         configuration: &Configuration,
-        fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
+        fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
         let error = |source| StorageError::file("cannot write", tmp, source);
-        self.fault(FailPoint::SnapshotWrite)?;
+        self.check_failpoint(FailPoint::SnapshotWrite)?;
         let out = IncrementalSyncFile::new(File::create(tmp).map_err(error)?);
         let out = BufWriter::with_capacity(BLOCK_BYTES, out);
         let mut writer = SnapshotWriter::new(out, point, configuration).map_err(error)?;
@@ -204,10 +209,10 @@ impl Snapshots {
             unchecked_bytes += (key.len() + value.len()) as u64;
             if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
                 // Other parts of the server write to the disk as well.
-                self.0.room.check_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
+                self.0.room.check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
-            writer.row(key, value).map_err(error)
+            writer.write_row(key, value).map_err(error)
         })?;
         let (out, size_bytes, file_checksum) = writer.finish().map_err(error)?;
         let out = out.into_inner().map_err(|failed| error(failed.into_error()))?;
@@ -264,14 +269,14 @@ impl Snapshots {
 
     /// Deletes the snapshot if it is older than the log's compaction point `base`. Neither a peer nor a restart can use
     /// it then.
-    pub(crate) fn remove_before(&self, base: Index) {
+    pub(crate) fn remove_if_older_than_log(&self, base: Index) {
         self.remove_if(|latest| latest.last.index < base);
     }
 
     fn remove_if(&self, is_useless: impl FnOnce(&SnapshotMeta) -> bool) {
         let useless = self.state().latest.take_if(|latest| is_useless(&latest.meta));
         if let Some(useless) = useless {
-            remove_unfinished(&useless.path);
+            remove_unfinished_file(&useless.path);
         }
     }
 
@@ -286,13 +291,13 @@ impl Snapshots {
         if self.latest().as_ref() == Some(&chunk.meta) {
             return Ok(());
         }
-        self.fault(FailPoint::SnapshotWrite)?;
+        self.check_failpoint(FailPoint::SnapshotWrite)?;
         if chunk.offset == 0 && !chunk.data.is_empty() {
             // Dropping the previous receiver deletes its file, which has the same name.
             *receiver = None;
             self.0
                 .room
-                .check_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
+                .check_space_for_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
             *receiver = Some(SnapshotReceiver::create(
                 &self.0.folder.join(RECEIVING_FILE),
                 chunk.meta.clone(),
@@ -306,7 +311,7 @@ impl Snapshots {
             });
         };
         if active.is_due_for_sync(chunk) {
-            self.0.room.check_snapshot(RECEIVE_SYNC_BYTES)?;
+            self.0.room.check_space_for_snapshot(RECEIVE_SYNC_BYTES)?;
         }
         active.append(chunk)?;
         if !chunk.last {
@@ -323,11 +328,11 @@ impl Snapshots {
     fn finalize_file(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
         let path = self.0.folder.join(file_name(&meta));
         let error = |source| StorageError::file("cannot write", &path, source);
-        self.fault(FailPoint::SnapshotSync)?;
+        self.check_failpoint(FailPoint::SnapshotSync)?;
         file.sync_all().map_err(error)?;
-        self.fault(FailPoint::SnapshotRename)?;
+        self.check_failpoint(FailPoint::SnapshotRename)?;
         fs::rename(tmp, &path).map_err(error)?;
-        self.fault(FailPoint::SnapshotRenamed)?;
+        self.check_failpoint(FailPoint::SnapshotRenamed)?;
         dir::sync_directory(&self.0.folder)?;
         let opened = SnapshotFile {
             file: Arc::new(File::open(&path).map_err(error)?),
@@ -363,16 +368,16 @@ impl Snapshots {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
+    fn check_failpoint(&self, point: FailPoint) -> Result<(), StorageError> {
         self.0
             .faults
-            .at(point)
+            .check_failpoint(point)
             .map_err(|source| StorageError::file("cannot write", &self.0.folder, source))
     }
 }
 
 /// Deletes an unfinished or unnecessary file. If this fails, the next startup deletes it.
-fn remove_unfinished(path: &Path) {
+fn remove_unfinished_file(path: &Path) {
     if let Err(error) = fs::remove_file(path)
         && error.kind() != io::ErrorKind::NotFound
     {
@@ -455,7 +460,7 @@ impl SnapshotReceiver {
         if self.hasher.clone().finalize() != self.meta.file_checksum {
             return Err(damaged("checksum mismatch"));
         }
-        let reader = ReadAt {
+        let reader = PositionalReader {
             file: &self.file,
             offset: 0,
         };
@@ -467,7 +472,7 @@ impl SnapshotReceiver {
             id: self.meta.last,
             checksum: self.meta.checksum,
         };
-        if stream.point() != point || stream.configuration() != &self.meta.configuration {
+        if stream.log_position() != point || stream.configuration() != &self.meta.configuration {
             return Err(damaged("the header does not match the expected metadata"));
         }
         Ok(())
@@ -476,7 +481,7 @@ impl SnapshotReceiver {
 
 impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
-        remove_unfinished(&self.path);
+        remove_unfinished_file(&self.path);
     }
 }
 
@@ -502,9 +507,10 @@ impl SnapshotFile {
             .file_name()
             .and_then(|name| name.to_str())
             .unwrap_or_default();
-        let file_checksum = name_checksum(name).ok_or_else(|| damaged("invalid snapshot file name"))?;
+        let file_checksum =
+            checksum_from_file_name(name).ok_or_else(|| damaged("invalid snapshot file name"))?;
         let stream = SnapshotStream::new(
-            ReadAt {
+            PositionalReader {
                 file: &file,
                 offset: 0,
             },
@@ -514,7 +520,7 @@ impl SnapshotFile {
             StreamError::Damaged(reason) => damaged(reason),
             StreamError::Io(source) => error(source),
         })?;
-        let point = stream.point();
+        let point = stream.log_position();
         let configuration = stream.configuration().clone();
         let meta = SnapshotMeta {
             last: point.id,
@@ -539,7 +545,7 @@ impl SnapshotFile {
     }
 
     /// Log position of the snapshot.
-    pub fn point(&self) -> LogBase {
+    pub fn log_position(&self) -> LogBase {
         LogBase {
             id: self.meta.last,
             checksum: self.meta.checksum,
@@ -553,7 +559,7 @@ impl SnapshotFile {
     pub fn verify(&self) -> Result<(), StorageError> {
         let mut hasher = crc32fast::Hasher::new();
         let mut buffer = vec![0u8; BLOCK_BYTES];
-        let mut reader = ReadAt {
+        let mut reader = PositionalReader {
             file: &self.file,
             offset: 0,
         };
@@ -595,7 +601,7 @@ impl SnapshotFile {
             StreamError::Io(source) => StorageError::file("cannot read", &self.path, source),
         };
         let stream = SnapshotStream::new(
-            ReadAt {
+            PositionalReader {
                 file: &self.file,
                 offset: 0,
             },
@@ -613,17 +619,17 @@ fn file_name(meta: &SnapshotMeta) -> String {
     )
 }
 
-fn name_checksum(name: &str) -> Option<u32> {
+fn checksum_from_file_name(name: &str) -> Option<u32> {
     u32::from_str_radix(name.strip_suffix(".snapshot")?.rsplit('-').next()?, 16).ok()
 }
 
 /// Reads a shared file with an independent position.
-struct ReadAt<'a> {
+struct PositionalReader<'a> {
     file: &'a File,
     offset: u64,
 }
 
-impl Read for ReadAt<'_> {
+impl Read for PositionalReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.file.read_at(buffer, self.offset)?;
         self.offset += read as u64;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use raft::Space;
+use raft::DiskSpaceLevel;
 
 /// Default reserve.
 pub const RESERVE_BYTES: u64 = 512 << 20;
@@ -35,13 +35,13 @@ pub struct Volume {
 /// A function that returns the size of the volume that contains the data directory.
 pub type SpaceProbe = Arc<dyn Fn() -> io::Result<Volume> + Send + Sync>;
 
-/// Queries the file system of `folder`, and on Linux the disk quotas of this process.
-pub fn statvfs(folder: &Path) -> SpaceProbe {
-    crate::platform::space_probe(folder)
+/// Queries the file system of `dir`, and on Linux the disk quotas of this process.
+pub fn statvfs(dir: &Path) -> SpaceProbe {
+    crate::platform::space_probe(dir)
 }
 
 /// Returns whether a write failed because the volume is full or a disk quota is exceeded.
-pub(crate) fn is_full(error: &io::Error) -> bool {
+pub(crate) fn is_disk_full_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
@@ -132,12 +132,12 @@ impl DiskBudget {
 
     /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
     /// the log keeps growing in the meantime and deletions must not be rejected.
-    pub(crate) fn check_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+    pub(crate) fn check_space_for_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
     /// Checks whether there is space for a run of rows in addition to the current merge.
-    pub(crate) fn check_run(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+    pub(crate) fn check_space_for_run(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, merges| {
             let left = merges.remaining_bytes(seen.free_bytes);
             (seen.free_bytes.saturating_sub(left), seen.reserve_bytes / 4)
@@ -145,7 +145,7 @@ impl DiskBudget {
     }
 
     /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next merge.
-    pub(crate) fn check_snapshot(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+    pub(crate) fn check_space_for_snapshot(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
 
@@ -174,11 +174,11 @@ impl DiskBudget {
     }
 
     /// Whether a lack of space explains why a write of this size has failed.
-    pub(crate) fn explains_failure(&self, bytes: u64) -> bool {
+    pub(crate) fn is_failure_due_to_disk_full(&self, bytes: u64) -> bool {
         let full_at = *self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
         full_at.is_some_and(|at| at.elapsed() < DISK_FULL_WINDOW)
             || self.is_low_on_space()
-            || self.check_run(bytes).is_err()
+            || self.check_space_for_run(bytes).is_err()
     }
 
     pub(crate) fn is_merging(&self) -> bool {
@@ -208,7 +208,7 @@ impl DiskBudget {
     }
 
     /// Records bytes that were written by something other than a merge.
-    pub(crate) fn record_written(&self, bytes: u64) {
+    pub(crate) fn record_written_bytes(&self, bytes: u64) {
         if let Some(merge) = &mut self.merges().under_way {
             merge.others_bytes += bytes;
         }
@@ -233,11 +233,11 @@ impl DiskBudget {
         Some(Measurement {
             free_bytes,
             needed_bytes: due_bytes.saturating_add(pending_bytes),
-            reserve_bytes: self.reserve(volume),
+            reserve_bytes: self.reserved_bytes(volume),
         })
     }
 
-    fn reserve(&self, volume: Volume) -> u64 {
+    fn reserved_bytes(&self, volume: Volume) -> u64 {
         self.reserve_bytes
             .unwrap_or(if volume.total_bytes < SMALL_VOLUME_BYTES {
                 (volume.total_bytes / 10).min(RESERVE_BYTES)
@@ -278,7 +278,7 @@ impl InsufficientSpace {
 /// Tracks the free space level. The level is stored, because leaving it requires more free space than entering it.
 pub(crate) struct SpaceMonitor {
     room: Arc<DiskBudget>,
-    level: Space,
+    level: DiskSpaceLevel,
     seen: Measurement,
 }
 
@@ -286,7 +286,7 @@ impl SpaceMonitor {
     pub(crate) fn new(room: Arc<DiskBudget>) -> SpaceMonitor {
         SpaceMonitor {
             room,
-            level: Space::Ample,
+            level: DiskSpaceLevel::Ample,
             seen: Measurement {
                 free_bytes: 0,
                 needed_bytes: 0,
@@ -297,16 +297,18 @@ impl SpaceMonitor {
 
     /// Measures the free space. Returns the level if it has changed. If the free space cannot be determined, the level
     /// is unchanged, and the next write will report the problem with the disk.
-    pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<Space> {
+    pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<DiskSpaceLevel> {
         self.seen = self.room.measure(pending_bytes)?;
         let level = next_level(self.level, self.seen);
         let changed = level != self.level;
         self.level = level;
-        self.room.is_short.store(level != Space::Ample, Ordering::Relaxed);
+        self.room
+            .is_short
+            .store(level != DiskSpaceLevel::Ample, Ordering::Relaxed);
         changed.then_some(level)
     }
 
-    pub(crate) fn level(&self) -> Space {
+    pub(crate) fn level(&self) -> DiskSpaceLevel {
         self.level
     }
 
@@ -341,15 +343,17 @@ impl SpaceMonitor {
 
 /// Computes the level that follows `level`. It only becomes critical when the volume is actually almost full. At the
 /// low level there is still space for a merge, and deletions must be accepted.
-fn next_level(level: Space, seen: Measurement) -> Space {
+fn next_level(level: DiskSpaceLevel, seen: Measurement) -> DiskSpaceLevel {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
     match level {
-        _ if free < quarter => Space::Critical,
-        Space::Critical if free < recovery_threshold(quarter) => Space::Critical,
-        _ if spare < reserve => Space::Low,
-        Space::Low | Space::Critical if spare < recovery_threshold(reserve) => Space::Low,
-        _ => Space::Ample,
+        _ if free < quarter => DiskSpaceLevel::Critical,
+        DiskSpaceLevel::Critical if free < recovery_threshold(quarter) => DiskSpaceLevel::Critical,
+        _ if spare < reserve => DiskSpaceLevel::Low,
+        DiskSpaceLevel::Low | DiskSpaceLevel::Critical if spare < recovery_threshold(reserve) => {
+            DiskSpaceLevel::Low
+        }
+        _ => DiskSpaceLevel::Ample,
     }
 }
 
@@ -365,19 +369,19 @@ mod tests {
     #[test]
     fn level_drops_at_reserve_and_recovers_with_hysteresis() {
         let steps = [
-            (1_000, Space::Ample),
-            (999, Space::Low),
-            (1_249, Space::Low),
-            (1_250, Space::Ample),
-            (250, Space::Low),
-            (249, Space::Critical),
-            (311, Space::Critical),
-            (312, Space::Low),
-            (2_000, Space::Ample),
-            (0, Space::Critical),
-            (1_100, Space::Low),
+            (1_000, DiskSpaceLevel::Ample),
+            (999, DiskSpaceLevel::Low),
+            (1_249, DiskSpaceLevel::Low),
+            (1_250, DiskSpaceLevel::Ample),
+            (250, DiskSpaceLevel::Low),
+            (249, DiskSpaceLevel::Critical),
+            (311, DiskSpaceLevel::Critical),
+            (312, DiskSpaceLevel::Low),
+            (2_000, DiskSpaceLevel::Ample),
+            (0, DiskSpaceLevel::Critical),
+            (1_100, DiskSpaceLevel::Low),
         ];
-        let mut level = Space::Ample;
+        let mut level = DiskSpaceLevel::Ample;
         for (free, expected) in steps {
             level = next_level(level, measure(free, free));
             assert_eq!(level, expected, "with {free} free");
@@ -387,7 +391,7 @@ mod tests {
     #[test]
     fn exceeded_quota_counts_as_full_volume() {
         use rustix::io::Errno;
-        let is_full = |errno: Errno| is_full(&errno.into());
+        let is_full = |errno: Errno| is_disk_full_error(&errno.into());
         assert!(is_full(Errno::NOSPC) && is_full(Errno::DQUOT));
         assert!(!is_full(Errno::IO));
     }
@@ -403,10 +407,22 @@ mod tests {
     /// Deletions must be accepted as long as there is space for the merge that they need.
     #[test]
     fn merge_reservation_causes_low_but_not_critical_level() {
-        assert_eq!(next_level(Space::Ample, measure(50_000, 900)), Space::Low);
-        assert_eq!(next_level(Space::Ample, measure(50_000, 0)), Space::Low);
-        assert_eq!(next_level(Space::Low, measure(50_000, 1_250)), Space::Ample);
-        assert_eq!(next_level(Space::Ample, measure(249, 0)), Space::Critical);
+        assert_eq!(
+            next_level(DiskSpaceLevel::Ample, measure(50_000, 900)),
+            DiskSpaceLevel::Low
+        );
+        assert_eq!(
+            next_level(DiskSpaceLevel::Ample, measure(50_000, 0)),
+            DiskSpaceLevel::Low
+        );
+        assert_eq!(
+            next_level(DiskSpaceLevel::Low, measure(50_000, 1_250)),
+            DiskSpaceLevel::Ample
+        );
+        assert_eq!(
+            next_level(DiskSpaceLevel::Ample, measure(249, 0)),
+            DiskSpaceLevel::Critical
+        );
     }
 
     #[test]
@@ -448,14 +464,14 @@ mod tests {
             assert_eq!(spare(&mut watch), 4_000);
             // A new run uses space, and the next merge must read it as well.
             free.store(5_500, Ordering::Relaxed);
-            room.record_written(500);
+            room.record_written_bytes(500);
             room.set_next_merge_cost(6_500);
             assert_eq!(spare(&mut watch), 3_000);
             free.store(6_000, Ordering::Relaxed);
         });
-        assert_eq!(room.check_merge(5_500), Ok(()));
-        assert!(room.check_merge(5_501).is_err());
-        assert_eq!(room.check_run(5_750), Ok(()));
-        assert!(room.check_run(5_751).is_err());
+        assert_eq!(room.check_space_for_merge(5_500), Ok(()));
+        assert!(room.check_space_for_merge(5_501).is_err());
+        assert_eq!(room.check_space_for_run(5_750), Ok(()));
+        assert!(room.check_space_for_run(5_751).is_err());
     }
 }

@@ -51,7 +51,7 @@ use crate::internals::{self, RUNS_LISTED_MAX, Tree};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
 use crate::merge::{BlockedMerge, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::space::{DiskBudget, InsufficientSpace};
-use crate::table::{APPLIED_KEY, TablesContext, encode_applied};
+use crate::table::{APPLIED_POSITION_KEY, TablesContext, encode_applied_position};
 use crate::verify::Verifier;
 use crate::write_buffer::{KeyRange, RowChange, WriteBuffer, WriteBufferView};
 
@@ -61,7 +61,7 @@ const WRITE_BUFFER_BYTES: usize = 8 << 20;
 
 /// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not beyond the
 /// fraction of the free disk space set by the divisor below.
-const BACKLOG_FACTOR: usize = 8;
+const FLUSH_BACKLOG_FACTOR: usize = 8;
 const FREE_SPACE_DIVISOR: u64 = 32;
 
 /// Size of the buffered rows above which commits are throttled to [`THROTTLED_BYTES_PER_S`]. Otherwise writers would hit the
@@ -75,21 +75,21 @@ const THROTTLED_BYTES_PER_S: f64 = 4e6;
 const LOW_SPACE_FACTOR: usize = 32;
 
 /// Number of unmergeable sorted runs at which the next flush waits. It leaves a margin to [`RUNS_LISTED_MAX`].
-const RUNS_STUCK_MAX: usize = 200;
+const UNMERGEABLE_RUNS_MAX: usize = 200;
 
 /// Number of additional sorted runs that may be stored if their deletions make the merge fit on the disk.
-const RUNS_FREEING_MAX: usize = 40;
+const EXTRA_DELETION_RUNS_MAX: usize = 40;
 
 /// Number of keys of a run that are sampled to estimate the size of the rows that it overwrites: under load, and
 /// (below) on an idle node.
-const SAMPLES_BUSY: usize = 32;
-const SAMPLES_QUIET: usize = 2_048;
+const KEY_SAMPLES_UNDER_LOAD: usize = 32;
+const KEY_SAMPLES_WHEN_IDLE: usize = 2_048;
 
 /// A node with continuous writes counts as idle if no write buffer has filled up for this long.
-const QUIET_AFTER: Duration = Duration::from_secs(60);
+const IDLE_THRESHOLD: Duration = Duration::from_secs(60);
 
 /// Retry delay after a run has filled the volume.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const DISK_FULL_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Polling interval of a waiting thread.
 const STORE_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -180,11 +180,11 @@ impl BufferedView {
     }
 
     /// Buffered changes of the keys in a range, in ascending order.
-    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+    pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         let older = self.storing.as_ref();
-        crate::write_buffer::merged(
-            self.gathering.in_range(range),
-            older.map_or_else(Vec::new, |gather| gather.in_range(range)),
+        crate::write_buffer::merge_changes(
+            self.gathering.changes_in_range(range),
+            older.map_or_else(Vec::new, |gather| gather.changes_in_range(range)),
         )
     }
 }
@@ -227,7 +227,7 @@ impl RunningStore {
 
 impl Drop for RunningStore {
     fn drop(&mut self) {
-        self.store.layers().closing = true;
+        self.store.lock_buffers().closing = true;
         self.store.changed.notify_all();
         for thread in self.threads.drain(..) {
             // Panics are caught in the thread and reported as failures.
@@ -277,7 +277,7 @@ impl Store {
         }
     }
 
-    fn layers(&self) -> MutexGuard<'_, BufferState> {
+    fn lock_buffers(&self) -> MutexGuard<'_, BufferState> {
         self.layers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -286,23 +286,23 @@ impl Store {
     }
 
     /// The applied position, including buffered rows.
-    pub(crate) fn applied(&self) -> LogBase {
-        self.layers().applied
+    pub(crate) fn applied_position(&self) -> LogBase {
+        self.lock_buffers().applied
     }
 
     /// The position up to which the rows are durable.
-    pub(crate) fn durable(&self) -> LogBase {
-        self.layers().durable
+    pub(crate) fn durable_position(&self) -> LogBase {
+        self.lock_buffers().durable
     }
 
     /// The last log entry whose rows are stored.
     pub(crate) fn stored_index(&self) -> Index {
-        self.layers().stored.id.index
+        self.lock_buffers().stored.id.index
     }
 
     /// A consistent view of the buffered rows with their applied position, and of the stored rows.
     pub(crate) fn view(&self) -> (BufferedView, Snapshot) {
-        let layers = self.layers();
+        let layers = self.lock_buffers();
         let gathered = BufferedView {
             gathering: layers.gathering.view(),
             storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
@@ -315,7 +315,7 @@ impl Store {
 
     /// The currently buffered change of a key.
     pub(crate) fn buffered_change(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        let layers = self.layers();
+        let layers = self.lock_buffers();
         let gathering = Arc::clone(&layers.gathering);
         let storing = layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather));
         drop(layers);
@@ -330,11 +330,11 @@ impl Store {
     /// # Panics
     /// If `point` is not higher than the current one: each range must be applied once and in order.
     pub(crate) fn commit(&self, changes: Changes, point: LogBase) -> Result<(), StorageError> {
-        let mut layers = self.layers();
-        while layers.failure.is_none() && layers.must_wait(self.buffered_bytes_max()) {
+        let mut layers = self.lock_buffers();
+        while layers.failure.is_none() && layers.must_wait_for_flush(self.buffered_bytes_max()) {
             layers = self.wait(layers);
         }
-        if layers.is_behind() {
+        if layers.is_flush_lagging() {
             layers = self.throttle_commit(layers, &changes);
         }
         layers.check()?;
@@ -364,7 +364,7 @@ impl Store {
     ) -> MutexGuard<'a, BufferState> {
         let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / THROTTLED_BYTES_PER_S);
         let waited = self.changed.wait_timeout_while(layers, pause, |layers| {
-            layers.failure.is_none() && layers.is_behind()
+            layers.failure.is_none() && layers.is_flush_lagging()
         });
         waited.unwrap_or_else(PoisonError::into_inner).0
     }
@@ -376,7 +376,7 @@ impl Store {
         } else {
             let part =
                 usize::try_from(self.room.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
-            part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * BACKLOG_FACTOR)
+            part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * FLUSH_BACKLOG_FACTOR)
         }
     }
 
@@ -384,8 +384,8 @@ impl Store {
     ///
     /// [`StorageError::NoRoom`] is not fatal. The rows are in the log, and are flushed when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
-        self.fault(FailPoint::StateSync)?;
-        let mut layers = self.layers();
+        self.check_failpoint(FailPoint::StateSync)?;
+        let mut layers = self.lock_buffers();
         let target = layers.applied;
         loop {
             layers.check()?;
@@ -405,8 +405,8 @@ impl Store {
     }
 
     /// Called after a snapshot installation, when everything up to `point` is durable and no rows are buffered.
-    pub(crate) fn installed(&self, point: LogBase) {
-        let mut layers = self.layers();
+    pub(crate) fn on_snapshot_installed(&self, point: LogBase) {
+        let mut layers = self.lock_buffers();
         assert!(
             layers.storing.is_none(),
             "flush in progress during a snapshot install"
@@ -418,7 +418,7 @@ impl Store {
 
     /// Frees memory and the space of deleted rows when the node is idle. Does not block.
     pub(crate) fn flush_when_idle(&self) {
-        let mut layers = self.layers();
+        let mut layers = self.lock_buffers();
         (layers.is_quiet, layers.must_rest) = (true, true);
         self.changed.notify_all();
     }
@@ -427,14 +427,14 @@ impl Store {
     /// not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
         // Runs that cannot be merged would only pile up.
-        if self.layers().stuck.is_none() && !self.verifier.is_state_damaged() {
-            self.seal_if_at_least(1)?;
+        if self.lock_buffers().stuck.is_none() && !self.verifier.is_state_damaged() {
+            self.seal_buffer_if_large_enough(1)?;
         }
         Ok(())
     }
 
-    pub(crate) fn seal_if_at_least(&self, bytes_min: u64) -> Result<(), StorageError> {
-        let mut layers = self.layers();
+    pub(crate) fn seal_buffer_if_large_enough(&self, bytes_min: u64) -> Result<(), StorageError> {
+        let mut layers = self.lock_buffers();
         layers.check()?;
         if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
             layers.is_quiet = true;
@@ -446,44 +446,46 @@ impl Store {
 
     /// Returns whether a flush is waiting for disk space.
     pub(crate) fn is_waiting_for_space(&self) -> bool {
-        self.layers().held.is_some()
+        self.lock_buffers().held.is_some()
     }
 
-    pub(crate) fn is_quiet(&self) -> bool {
-        let layers = self.layers();
-        layers.is_quiet || layers.busy_at.elapsed() >= QUIET_AFTER
+    pub(crate) fn is_idle(&self) -> bool {
+        let layers = self.lock_buffers();
+        layers.is_quiet || layers.busy_at.elapsed() >= IDLE_THRESHOLD
     }
 
     pub(crate) fn is_closing(&self) -> bool {
-        self.layers().closing
+        self.lock_buffers().closing
     }
 
     /// Records whether the next merge is blocked. Returns whether it was blocked before.
-    pub(crate) fn set_stuck(&self, stuck: Option<BlockedMerge>) -> bool {
-        std::mem::replace(&mut self.layers().stuck, stuck).is_some()
+    pub(crate) fn set_blocked_merge(&self, stuck: Option<BlockedMerge>) -> bool {
+        std::mem::replace(&mut self.lock_buffers().stuck, stuck).is_some()
     }
 
-    pub(crate) fn set_live(&self, live: LiveRowsSize) {
-        self.layers().live = Some(live);
+    pub(crate) fn set_live_rows_size(&self, live: LiveRowsSize) {
+        self.lock_buffers().live = Some(live);
     }
 
     /// The size of the live rows; `None` if it has not been measured since space became low.
-    pub(crate) fn live(&self) -> Option<LiveRowsSize> {
-        let mut layers = self.layers();
+    pub(crate) fn live_rows_size(&self) -> Option<LiveRowsSize> {
+        let mut layers = self.lock_buffers();
         layers.live = layers.live.filter(|_| self.room.is_low_on_space());
         layers.live
     }
 
     fn wake_merges(&self) {
         self.report_next_merge_cost();
-        self.layers().has_merge_work = true;
+        self.lock_buffers().has_merge_work = true;
         self.changed.notify_all();
     }
 
     /// Waits until there may be something to merge, or until the timeout. Returns false when the thread must stop.
     pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
         let idle = |layers: &mut BufferState| !layers.has_merge_work && !layers.closing;
-        let waited = self.changed.wait_timeout_while(self.layers(), timeout, idle);
+        let waited = self
+            .changed
+            .wait_timeout_while(self.lock_buffers(), timeout, idle);
         let mut layers = waited.unwrap_or_else(PoisonError::into_inner).0;
         layers.has_merge_work = false;
         !layers.closing
@@ -493,20 +495,20 @@ impl Store {
     pub(crate) fn pause(&self, time: Duration) {
         drop(
             self.changed
-                .wait_timeout_while(self.layers(), time, |layers| !layers.closing),
+                .wait_timeout_while(self.lock_buffers(), time, |layers| !layers.closing),
         );
     }
 
     /// Size of the buffered rows that will be written to a table.
     pub(crate) fn pending_bytes(&self) -> u64 {
-        let layers = self.layers();
+        let layers = self.lock_buffers();
         let storing = layers.storing.as_ref().map_or(0, |(gather, _)| gather.bytes());
         (layers.gathering.bytes() + storing) as u64
     }
 
     /// Returns an error if a flush has failed, so that the failure is noticed even without new commits.
     pub(crate) fn check(&self) -> Result<(), StorageError> {
-        self.layers().check()
+        self.lock_buffers().check()
     }
 
     /// Runs the body of a thread. A panic is reported like a failed write. Otherwise commits could wait forever for a
@@ -515,7 +517,7 @@ impl Store {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
             .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
         if let Err(error) = result {
-            let mut layers = self.layers();
+            let mut layers = self.lock_buffers();
             // The first failure is kept, because it is the cause of later ones.
             layers.failure.get_or_insert(Failure { error: Some(error) });
             drop(layers);
@@ -525,7 +527,7 @@ impl Store {
 
     fn flush_write_buffers(&self) -> Result<(), StorageError> {
         loop {
-            let mut layers = self.layers();
+            let mut layers = self.lock_buffers();
             while layers.storing.is_none() && !layers.must_rest && !layers.closing {
                 layers = self.wait(layers);
             }
@@ -538,13 +540,13 @@ impl Store {
                 drop(layers);
                 let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
                 if !self.verifier.is_state_damaged() {
-                    self.seal_if_at_least(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
+                    self.seal_buffer_if_large_enough(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
                 }
                 continue;
             };
             drop(layers);
             if self.wait_for_disk_space(&gather) {
-                self.store(&gather, point)?;
+                self.flush_buffer_as_run(&gather, point)?;
             }
         }
     }
@@ -554,13 +556,13 @@ impl Store {
         let bytes = gather.bytes() as u64;
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
-            let mut room = self.room.check_run(bytes);
+            let mut room = self.room.check_space_for_run(bytes);
             if room.is_err() && self.room.is_merging() {
                 // The merge will free space when it finishes.
                 std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
             }
-            let mut layers = self.layers();
+            let mut layers = self.lock_buffers();
             if layers.closing || layers.failure.is_some() {
                 drop(layers);
                 self.pause(SPACE_POLL_INTERVAL);
@@ -568,7 +570,9 @@ impl Store {
             }
             let removals_help = layers.stuck.is_some_and(|stuck| stuck.removals_help);
             let can_merge = layers.stuck.is_none() && !is_damaged;
-            if !can_merge && levels.runs >= RUNS_STUCK_MAX + usize::from(removals_help) * RUNS_FREEING_MAX {
+            if !can_merge
+                && levels.runs >= UNMERGEABLE_RUNS_MAX + usize::from(removals_help) * EXTRA_DELETION_RUNS_MAX
+            {
                 room = Err(layers
                     .stuck
                     .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.no_room));
@@ -576,7 +580,7 @@ impl Store {
             // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
             // the space for their merge.
             let must_merge =
-                can_merge && (levels.is_overdue() || (self.room.is_low_on_space() && levels.runs > 0));
+                can_merge && (levels.is_merge_overdue() || (self.room.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
             self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
@@ -612,28 +616,28 @@ impl Store {
 
     /// Writes the rows and the applied position as one run. If the volume fills meanwhile, the write buffer stays
     /// sealed.
-    fn store(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
-        self.fault(FailPoint::StateCommit)?;
+    fn flush_buffer_as_run(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
+        self.check_failpoint(FailPoint::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
         let mut largest_bytes = 0;
-        let rows = gather.all().inspect(|(_, value)| {
+        let rows = gather.all_changes().inspect(|(_, value)| {
             largest_bytes = value.as_ref().map_or(0, Bytes::len).max(largest_bytes);
         });
         match self.write_run(point, bytes, rows.map(Ok)) {
             Err(StorageError::NoRoom(no_room)) => {
-                self.set_waiting_for_space(&mut self.layers(), Some(no_room));
-                self.pause(RETRY_AFTER);
+                self.set_waiting_for_space(&mut self.lock_buffers(), Some(no_room));
+                self.pause(DISK_FULL_RETRY_DELAY);
                 return Ok(());
             }
             written => written?,
         }
-        self.fault(FailPoint::StateStored)?;
-        self.room.record_written(bytes);
+        self.check_failpoint(FailPoint::StateStored)?;
+        self.room.record_written_bytes(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
         // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and an installation
         // waits until this is `None`.
-        let mut layers = self.layers();
+        let mut layers = self.lock_buffers();
         layers.storing = None;
         (layers.stored, layers.durable) = (point, point);
         drop(layers);
@@ -643,10 +647,10 @@ impl Store {
 
     /// Estimates the size of the stored rows that a write buffer deletes or overwrites, from a sample of its keys.
     fn replaced_bytes(&self, gather: &WriteBuffer) -> u64 {
-        let (keys, count) = gather.sample(if self.is_quiet() {
-            SAMPLES_QUIET
+        let (keys, count) = gather.sample_keys(if self.is_idle() {
+            KEY_SAMPLES_WHEN_IDLE
         } else {
-            SAMPLES_BUSY
+            KEY_SAMPLES_UNDER_LOAD
         });
         let stored_bytes = |key: &Bytes| match self.tree.keyspace.size_of(key) {
             Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
@@ -669,14 +673,15 @@ impl Store {
     ) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         // Rows from the journal become a run as well.
-        if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.layers().unfinished_from.is_some() {
+        if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.lock_buffers().unfinished_from.is_some() {
             return Err(InsufficientSpace::disk_full(bytes).into());
         }
-        let error = |source| self.error(source);
+        let error = |source| self.convert_error(source);
         self.write_tables(bytes, || {
             let mut run = self.tree.keyspace.start_ingestion().map_err(error)?;
             // Written first, because it belongs to table 0 and keys must ascend.
-            run.write(APPLIED_KEY, encode_applied(point)).map_err(error)?;
+            run.write(APPLIED_POSITION_KEY, encode_applied_position(point))
+                .map_err(error)?;
             for change in changes {
                 let (key, value) = change?;
                 match value {
@@ -685,12 +690,12 @@ impl Store {
                 }
                 .map_err(error)?;
             }
-            self.fault(FailPoint::StateWritten)?;
+            self.check_failpoint(FailPoint::StateWritten)?;
             run.finish().map_err(error)
         })
     }
 
-    /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished`],
+    /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished_tables`],
     /// and a full volume is reported as [`StorageError::NoRoom`].
     pub(crate) fn write_tables(
         &self,
@@ -699,11 +704,11 @@ impl Store {
     ) -> Result<(), StorageError> {
         let first = self.tree.next_table_number();
         let Err(error) = write() else { return Ok(()) };
-        let mut layers = self.layers();
+        let mut layers = self.lock_buffers();
         layers.unfinished_from = Some(first.min(layers.unfinished_from.unwrap_or(first)));
         drop(layers);
         self.wake_merges();
-        if !error.is_full() {
+        if !error.is_disk_full() {
             return Err(error);
         }
         self.room.record_disk_full();
@@ -712,13 +717,13 @@ impl Store {
 
     /// Waits for the run that is being written, and deletes the files left by failed runs and merges. Only called by
     /// the merge thread, before each merge.
-    pub(crate) fn remove_unfinished(&self) -> Result<(), StorageError> {
+    pub(crate) fn remove_unfinished_tables(&self) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(first) = self.layers().unfinished_from else {
+        let Some(first) = self.lock_buffers().unfinished_from else {
             return Ok(());
         };
-        database::remove_unfinished(&self.tree, first)?;
-        self.layers().unfinished_from = None;
+        database::remove_unfinished_tables(&self.tree, first)?;
+        self.lock_buffers().unfinished_from = None;
         Ok(())
     }
 
@@ -726,20 +731,20 @@ impl Store {
     #[cfg(any(debug_assertions, feature = "fault"))]
     pub(crate) fn sync_journal(&self) -> Result<(), StorageError> {
         let synced = self.tree.db.persist(fjall::PersistMode::SyncAll);
-        synced.map_err(|source| self.error(source))
+        synced.map_err(|source| self.convert_error(source))
     }
 
-    pub(crate) fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
+    pub(crate) fn check_failpoint(&self, point: FailPoint) -> Result<(), StorageError> {
         self.faults
-            .at(point)
+            .check_failpoint(point)
             .map_err(|source| StorageError::file("cannot write", &self.folder, source))
     }
 
     /// Converts the error of a failed read or write. Unless the volume is full, also triggers the verifier to check for
     /// corruption.
-    pub(crate) fn error(&self, source: fjall::Error) -> StorageError {
+    pub(crate) fn convert_error(&self, source: fjall::Error) -> StorageError {
         let error = StorageError::state(&self.folder, source);
-        if !error.is_full() {
+        if !error.is_disk_full() {
             self.verifier.request_urgent_pass();
         }
         error
@@ -755,7 +760,7 @@ impl BufferState {
         let next = if self.is_quiet {
             WriteBuffer::default()
         } else {
-            self.gathering.next()
+            self.gathering.empty_successor()
         };
         let gather = std::mem::replace(&mut self.gathering, Arc::new(next));
         self.gathered_bytes = 0;
@@ -764,12 +769,12 @@ impl BufferState {
 
     /// Returns whether the next commit must wait for the current flush. It does not wait if the flush is delayed by a
     /// lack of disk space.
-    fn must_wait(&self, gathered_max: usize) -> bool {
+    fn must_wait_for_flush(&self, gathered_max: usize) -> bool {
         self.storing.is_some() && self.gathered_bytes >= gathered_max && self.held.is_none()
     }
 
     /// Returns whether flushing lags behind the commits.
-    fn is_behind(&self) -> bool {
+    fn is_flush_lagging(&self) -> bool {
         self.storing.is_some() && self.gathered_bytes >= THROTTLE_THRESHOLD_BYTES && self.held.is_none()
     }
 

@@ -20,7 +20,7 @@ use crate::codec::FieldReader;
 use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
-use crate::hard_state::{append_crc, put_base, take_base, verify_and_strip_crc};
+use crate::hard_state::{append_crc, decode_log_base, encode_log_base, verify_and_strip_crc};
 use crate::internals::Tree;
 use crate::space::DiskBudget;
 use crate::store::{BufferedView, RunningStore, Store};
@@ -50,8 +50,8 @@ pub struct Table(pub u8);
 /// The table of this crate's internal rows: the applied position, and the marker of an unfinished installation. Not
 /// accessible to callers, and not part of snapshots.
 const INTERNAL_TABLE: Table = Table(0);
-pub(crate) const APPLIED_KEY: [u8; 2] = [0, b'a'];
-pub(crate) const INSTALLING_KEY: [u8; 2] = [0, b'i'];
+pub(crate) const APPLIED_POSITION_KEY: [u8; 2] = [0, b'a'];
+pub(crate) const INSTALL_MARKER_KEY: [u8; 2] = [0, b'i'];
 
 /// Resources that the tables share with the rest of an open data directory.
 pub(crate) struct TablesContext {
@@ -71,15 +71,15 @@ impl Tables {
     ///
     /// Returns `Ok(None)` if the record of the applied position is corrupt.
     pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
-        let folder = context.paths.state();
-        let error = |source| StorageError::state(&folder, source);
-        let journals = dir::list(&folder)?
+        let dir = context.paths.state();
+        let error = |source| StorageError::state(&dir, source);
+        let journals = dir::list(&dir)?
             .into_iter()
-            .filter_map(|path| journal::number(&path));
+            .filter_map(|path| journal::journal_number(&path));
         if journals.count() > 1 {
-            remove_journals(&folder).map_err(error)?;
+            remove_journals(&dir).map_err(error)?;
         }
-        let db = database::open(&folder, cache_bytes(), false).map_err(error)?;
+        let db = database::open(&dir, cache_bytes(), false).map_err(error)?;
         // An unpartitioned filter or index can be too large for the cache. Each lookup would then read all of it.
         let options = || {
             KeyspaceCreateOptions::default()
@@ -88,13 +88,13 @@ impl Tables {
                 .index_block_partitioning_policy(PartitioningPolicy::all(true))
         };
         let data = db.keyspace("data", options).map_err(error)?;
-        let applied = match data.get(APPLIED_KEY).map_err(error)? {
-            Some(value) => match decode_applied(&value) {
+        let applied = match data.get(APPLIED_POSITION_KEY).map_err(error)? {
+            Some(value) => match decode_applied_position(&value) {
                 Some(applied) => applied,
                 None => return Ok(None),
             },
             None if data.is_empty().map_err(error)? => LogBase::default(),
-            None if data.get(INSTALLING_KEY).map_err(error)?.is_some() => LogBase::default(),
+            None if data.get(INSTALL_MARKER_KEY).map_err(error)?.is_some() => LogBase::default(),
             None => return Ok(None),
         };
         let store = Store::new(Tree::new(db, data), applied, context);
@@ -106,14 +106,14 @@ impl Tables {
     }
 
     /// Log position of the rows.
-    pub fn applied(&self) -> LogBase {
-        self.store().applied()
+    pub fn applied_position(&self) -> LogBase {
+        self.store().applied_position()
     }
 
     /// The position up to which the rows are known to be durable. It advances with each [`Tables::sync`], and whenever
     /// a full write buffer has been flushed.
-    pub fn durable(&self) -> LogBase {
-        self.store().durable()
+    pub fn durable_position(&self) -> LogBase {
+        self.store().durable_position()
     }
 
     /// The value of a row.
@@ -127,7 +127,7 @@ impl Tables {
         }
         let value = self.store().tree.keyspace.get(key);
         Ok(value
-            .map_err(|source| self.store().error(source))?
+            .map_err(|source| self.store().convert_error(source))?
             .map(Bytes::from))
     }
 
@@ -166,7 +166,7 @@ impl Tables {
 
     /// Size of the tables on disk.
     pub fn size_bytes(&self) -> u64 {
-        self.store().tree.levels().all_bytes()
+        self.store().tree.levels().total_bytes()
     }
 
     /// The verifier of these tables and of the log.
@@ -231,7 +231,7 @@ pub struct TablesView {
 
 impl TablesView {
     /// Log position of this view.
-    pub fn applied(&self) -> LogBase {
+    pub fn applied_position(&self) -> LogBase {
         self.gathered.applied
     }
 
@@ -246,7 +246,9 @@ impl TablesView {
         }
         let store = self.tables.store();
         let value = self.stored.get(&store.tree.keyspace, key);
-        Ok(value.map_err(|source| store.error(source))?.map(Bytes::from))
+        Ok(value
+            .map_err(|source| store.convert_error(source))?
+            .map(Bytes::from))
     }
 
     /// As [`Tables::scan`].
@@ -283,7 +285,7 @@ impl TablesView {
         let end = range.end.clone().map_or(Bound::Unbounded, Bound::Excluded);
         let bounds = (Bound::Included(range.start.clone()), end);
         Rows {
-            gathered: self.gathered.in_range(range).into_iter().peekable(),
+            gathered: self.gathered.changes_in_range(range).into_iter().peekable(),
             stored: self
                 .stored
                 .range::<Bytes, _>(&self.tables.store().tree.keyspace, bounds),
@@ -312,7 +314,7 @@ impl Rows {
         {
             let (key, value) = item
                 .into_inner()
-                .map_err(|source| self.tables.store().error(source))?;
+                .map_err(|source| self.tables.store().convert_error(source))?;
             self.next_stored = Some((Bytes::from(key), Bytes::from(value)));
         }
         Ok(())
@@ -352,15 +354,15 @@ fn cache_bytes() -> u64 {
 
 /// Removes journals left by version 0.1, which wrote rows through fjall's journal. Only a worker of fjall can remove
 /// them, after their rows are in table files. After that, this database needs no worker.
-fn remove_journals(folder: &Path) -> fjall::Result<()> {
-    let db = database::open(folder, CACHE_BYTES_MIN, true)?;
+fn remove_journals(dir: &Path) -> fjall::Result<()> {
+    let db = database::open(dir, CACHE_BYTES_MIN, true)?;
     let data = db.keyspace("data", KeyspaceCreateOptions::default)?;
     // Rewrite the row unchanged: fjall only flushes a memtable that is not empty, and only a flush removes journals.
-    if let Some(applied) = data.get(APPLIED_KEY)? {
-        data.insert(APPLIED_KEY, applied)?;
+    if let Some(applied) = data.get(APPLIED_POSITION_KEY)? {
+        data.insert(APPLIED_POSITION_KEY, applied)?;
     }
-    let (tree, begun) = (Tree::new(db, data), Instant::now());
-    while tree.db.journal_count() > 1 && begun.elapsed() < JOURNAL_REMOVAL_TIMEOUT {
+    let (tree, started) = (Tree::new(db, data), Instant::now());
+    while tree.db.journal_count() > 1 && started.elapsed() < JOURNAL_REMOVAL_TIMEOUT {
         tree.db.persist(fjall::PersistMode::SyncAll)?;
         tree.flush()?;
         std::thread::sleep(Duration::from_millis(2));
@@ -391,15 +393,15 @@ fn row_key(table: Table, key: &[u8]) -> Bytes {
 }
 
 /// Encodes the applied position: version, index, term, checksum and crc32.
-pub(crate) fn encode_applied(applied: LogBase) -> Bytes {
+pub(crate) fn encode_applied_position(applied: LogBase) -> Bytes {
     let mut out = vec![1];
-    put_base(&mut out, applied);
+    encode_log_base(&mut out, applied);
     append_crc(out)
 }
 
-fn decode_applied(bytes: &[u8]) -> Option<LogBase> {
+fn decode_applied_position(bytes: &[u8]) -> Option<LogBase> {
     let mut fields = FieldReader(verify_and_strip_crc(bytes)?);
-    (fields.0.len() == 21 && fields.u8() == 1).then(|| take_base(&mut fields))
+    (fields.0.len() == 21 && fields.u8() == 1).then(|| decode_log_base(&mut fields))
 }
 
 /// Returns whether this is a complete key as found in snapshots, and not the key of an internal row.

@@ -26,10 +26,10 @@ const VERIFY_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// After each chunk, the thread pauses for this multiple of the time that the chunk took.
-const PAUSE_FACTOR: u32 = 32;
+const VERIFY_PAUSE_FACTOR: u32 = 32;
 
 /// Delay after which detected corruption is checked again. A merge may have replaced the file while it was being read.
-const RECHECK_AFTER: Duration = Duration::from_millis(100);
+const RECHECK_DELAY: Duration = Duration::from_millis(100);
 
 /// Result of the latest verification pass.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct VerificationReport {
 
 impl VerificationReport {
     /// The corruption messages of both databases.
-    pub fn damage(&self) -> Vec<String> {
+    pub fn corruption_messages(&self) -> Vec<String> {
         [self.log.clone(), self.state.clone()].concat()
     }
 }
@@ -78,7 +78,7 @@ impl Verifier {
     }
 
     /// Result of the latest verification pass.
-    pub fn verdict(&self) -> VerificationReport {
+    pub fn latest_report(&self) -> VerificationReport {
         self.progress().verdict.clone()
     }
 
@@ -93,7 +93,7 @@ impl Verifier {
         if !self.is_state_damaged() {
             self.run_pass(&mut |_| ControlFlow::Continue(()));
         }
-        self.verdict()
+        self.latest_report()
     }
 
     /// Requests an immediate pass after a failed read, unless corruption is already known.
@@ -122,18 +122,18 @@ impl Verifier {
 
     fn run(&self) {
         // Use the wall clock, because it keeps running while a machine is suspended. If it is set back, a pass is due.
-        let (mut begun, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
+        let (mut started, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
         while self
             .wait(CLOCK_POLL_INTERVAL, |progress| progress.is_closing)
             .is_continue()
         {
-            let is_early = begun.elapsed().is_ok_and(|elapsed| elapsed < interval);
+            let is_early = started.elapsed().is_ok_and(|elapsed| elapsed < interval);
             if is_early && !self.progress().is_urgent {
                 continue;
             }
-            begun = SystemTime::now();
+            started = SystemTime::now();
             let is_hurried = |progress: &Progress| progress.is_closing || progress.is_urgent;
-            let is_clean = self.run_pass(&mut |took| self.wait(took * PAUSE_FACTOR, is_hurried));
+            let is_clean = self.run_pass(&mut |took| self.wait(took * VERIFY_PAUSE_FACTOR, is_hurried));
             self.progress().is_urgent = false;
             interval = if is_clean {
                 VERIFY_INTERVAL
@@ -161,7 +161,7 @@ impl Verifier {
             let found = self.find_corruption(database, pause).inspect_err(|error| {
                 tracing::warn!(%error, "failed to verify tables; retrying in a minute");
             });
-            found.ok().map(|found| self.record(database, found))
+            found.ok().map(|found| self.record_corruption(database, found))
         });
         if found.iter().all(Option::is_some) {
             self.progress().verdict.verified_at = Some(SystemTime::now());
@@ -174,7 +174,7 @@ impl Verifier {
         database: Database,
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
     ) -> Result<Vec<CorruptionMessage>, StorageError> {
-        let survey = || DatabaseScan::of(&self.0.paths.of(database), database);
+        let survey = || DatabaseScan::scan_directory(&self.0.paths.database_dir(database), database);
         let first = survey()?;
         let (mut suspected, mut unreadable) = (Vec::new(), None);
         for table in &first.tables {
@@ -190,7 +190,7 @@ impl Verifier {
         if first.damage.is_empty() && suspected.is_empty() {
             return unreadable.map_or(Ok(Vec::new()), Err);
         }
-        std::thread::sleep(RECHECK_AFTER);
+        std::thread::sleep(RECHECK_DELAY);
         let mut found = Vec::new();
         for table in suspected {
             found.extend(table.verify()?.map(|damage| (table, damage)));
@@ -208,7 +208,7 @@ impl Verifier {
     }
 
     /// Logs newly found corruption. Returns the number of corrupt files.
-    fn record(&self, database: Database, found: Vec<CorruptionMessage>) -> usize {
+    fn record_corruption(&self, database: Database, found: Vec<CorruptionMessage>) -> usize {
         let verdict = &mut self.progress().verdict;
         let known = match database {
             Database::Wal => &mut verdict.log,

@@ -39,8 +39,8 @@ pub struct WatermarkFile(PathBuf);
 
 impl WatermarkFile {
     /// The watermark file in the given data directory.
-    pub fn in_directory(folder: impl AsRef<Path>) -> WatermarkFile {
-        WatermarkFile(folder.as_ref().join("naming"))
+    pub fn in_directory(dir: impl AsRef<Path>) -> WatermarkFile {
+        WatermarkFile(dir.as_ref().join("naming"))
     }
 
     /// Reads the file written by the previous process; `None` if there is none.
@@ -102,8 +102,8 @@ mod tests {
 
     #[test]
     fn watermark_round_trips_and_corruption_is_detected() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = WatermarkFile::in_directory(folder.path());
+        let dir = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(dir.path());
         assert_eq!(file.load().unwrap(), None);
         let mark = Watermark {
             reserved: 1_763_802_000_123,

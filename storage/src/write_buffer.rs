@@ -31,10 +31,10 @@ const COMMIT_OVERHEAD_BYTES: usize = 64;
 
 /// Overwritten rows are not stored, but stay in memory. Including them, a write buffer may use this multiple of its
 /// nominal size.
-const MEMORY_FACTOR: usize = 2;
+const MEMORY_LIMIT_FACTOR: usize = 2;
 
 /// Sentinel row count that means all rows.
-const ALL: usize = usize::MAX;
+const ALL_ROWS: usize = usize::MAX;
 
 /// A key and its new value; `None` for a removed row.
 pub(crate) type RowChange = (Bytes, Option<Bytes>);
@@ -77,9 +77,9 @@ struct Row {
     places: RowRanges,
     /// Index of the commit whose buffer contains the value.
     commit: usize,
-    /// Number of the row that this one has replaced; [`ALL`] for none.
+    /// Number of the row that this one has replaced; [`ALL_ROWS`] for none.
     older: usize,
-    /// Number of the row that has replaced this one; [`ALL`] for none.
+    /// Number of the row that has replaced this one; [`ALL_ROWS`] for none.
     newer: usize,
 }
 
@@ -125,14 +125,14 @@ impl Rows {
                 if let Some(ordered) = key.first().and_then(|table| self.ordered.get_mut(table)) {
                     ordered.insert(Bytes::copy_from_slice(key));
                 }
-                ALL
+                ALL_ROWS
             }
         };
         rows.push(Row {
             places,
             commit: self.values.len() - 1,
             older,
-            newer: ALL,
+            newer: ALL_ROWS,
         });
     }
 
@@ -147,7 +147,13 @@ impl Rows {
     }
 
     /// The changes within a key range of a scanned table, among the first `count` rows.
-    fn in_range(&self, keys: &BTreeSet<Bytes>, start: &[u8], end: &[u8], count: usize) -> Vec<RowChange> {
+    fn changes_in_range(
+        &self,
+        keys: &BTreeSet<Bytes>,
+        start: &[u8],
+        end: &[u8],
+        count: usize,
+    ) -> Vec<RowChange> {
         keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded))
             .take_while(|key| key.as_ref() < end)
             .filter_map(|key| Some((key.clone(), self.get(key, count)?)))
@@ -158,7 +164,7 @@ impl Rows {
 impl WriteBuffer {
     /// Creates an empty write buffer with capacity for as many rows as this one has, because the next one usually gets
     /// about as many.
-    pub(crate) fn next(&self) -> WriteBuffer {
+    pub(crate) fn empty_successor(&self) -> WriteBuffer {
         let full = self.read();
         let with_spare = |len: usize| len + len / 8;
         WriteBuffer {
@@ -182,7 +188,8 @@ impl WriteBuffer {
             rows.push(&changes.keys[places.key.clone()], places);
         }
         rows.bytes += COMMIT_OVERHEAD_BYTES;
-        rows.bytes.max((rows.bytes + rows.replaced_bytes) / MEMORY_FACTOR)
+        rows.bytes
+            .max((rows.bytes + rows.replaced_bytes) / MEMORY_LIMIT_FACTOR)
     }
 
     /// Total size of the rows that would be stored, including their overhead in memory.
@@ -192,16 +199,16 @@ impl WriteBuffer {
 
     /// The change of a key: `None` for no change, `Some(None)` for a removed row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        self.read().get(key, ALL)
+        self.read().get(key, ALL_ROWS)
     }
 
     /// The changes of the keys in a range, ascending.
-    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
-        self.in_range_among(range, ALL)
+    pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+        self.visible_changes_in_range(range, ALL_ROWS)
     }
 
     /// Returns up to `most` random keys, and the total number of keys.
-    pub(crate) fn sample(&self, most: usize) -> (Vec<Bytes>, usize) {
+    pub(crate) fn sample_keys(&self, most: usize) -> (Vec<Bytes>, usize) {
         let rows = self.read();
         let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
         // The hash function is randomly seeded, so the iteration order is independent of the keys.
@@ -212,31 +219,34 @@ impl WriteBuffer {
     }
 
     /// All changes, ascending.
-    pub(crate) fn all(&self) -> impl Iterator<Item = RowChange> + use<> {
-        self.all_among(ALL)
+    pub(crate) fn all_changes(&self) -> impl Iterator<Item = RowChange> + use<> {
+        self.all_visible_changes(ALL_ROWS)
     }
 
-    fn in_range_among(&self, KeyRange { start, end }: &KeyRange, count: usize) -> Vec<RowChange> {
+    fn visible_changes_in_range(&self, KeyRange { start, end }: &KeyRange, count: usize) -> Vec<RowChange> {
         let (Some(&table), Some(end)) = (start.first(), end) else {
-            return self.all_among(count).filter(|(key, _)| key >= start).collect();
+            return self
+                .all_visible_changes(count)
+                .filter(|(key, _)| key >= start)
+                .collect();
         };
         let rows = self.read();
         if let Some(keys) = rows.ordered.get(&table) {
-            return rows.in_range(keys, start, end, count);
+            return rows.changes_in_range(keys, start, end, count);
         }
         drop(rows);
         let mut rows = self.write();
-        let newest = rows.rows.iter().filter(|row| row.newer == ALL);
+        let newest = rows.rows.iter().filter(|row| row.newer == ALL_ROWS);
         let of_table = newest
             .map(|row| row.key(&rows.keys))
             .filter(|key| key[0] == table);
         let keys: BTreeSet<Bytes> = of_table.map(Bytes::copy_from_slice).collect();
-        let found = rows.in_range(&keys, start, end, count);
+        let found = rows.changes_in_range(&keys, start, end, count);
         rows.ordered.insert(table, keys);
         found
     }
 
-    fn all_among(&self, count: usize) -> impl Iterator<Item = RowChange> + use<> {
+    fn all_visible_changes(&self, count: usize) -> impl Iterator<Item = RowChange> + use<> {
         let rows = self.read();
         let (keys, values) = (Bytes::copy_from_slice(&rows.keys), rows.values.clone());
         let mut tables = vec![Vec::new(); usize::from(u8::MAX) + 1];
@@ -291,14 +301,14 @@ impl WriteBufferView {
         self.bytes
     }
 
-    /// As [`WriteBuffer::in_range`].
-    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
-        self.gather.in_range_among(range, self.count)
+    /// As [`WriteBuffer::changes_in_range`].
+    pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+        self.gather.visible_changes_in_range(range, self.count)
     }
 }
 
 /// Merges two ascending lists of changes. For a key in both, `newer` wins.
-pub(crate) fn merged(newer: Vec<RowChange>, older: Vec<RowChange>) -> Vec<RowChange> {
+pub(crate) fn merge_changes(newer: Vec<RowChange>, older: Vec<RowChange>) -> Vec<RowChange> {
     if older.is_empty() {
         return newer;
     }
@@ -361,13 +371,13 @@ mod tests {
                 for (view, was) in &views {
                     let all: Vec<_> = was.clone().into_iter().collect();
                     assert_eq!(
-                        view.in_range(&range(1, None)),
+                        view.changes_in_range(&range(1, None)),
                         all,
                         "seed {seed}, commit {commit}"
                     );
                     let table: Vec<_> = all.into_iter().filter(|(key, _)| key[0] == 2).collect();
                     assert_eq!(
-                        view.in_range(&range(2, Some(3))),
+                        view.changes_in_range(&range(2, Some(3))),
                         table,
                         "seed {seed}, commit {commit}"
                     );
@@ -375,7 +385,7 @@ mod tests {
                     assert_eq!(view.get(&probe), was.get(&probe).cloned(), "seed {seed}");
                 }
             }
-            assert!(gather.all().eq(model), "seed {seed}");
+            assert!(gather.all_changes().eq(model), "seed {seed}");
         }
     }
 
@@ -389,8 +399,8 @@ mod tests {
             filled = gather.put(changes);
         }
         assert!(gather.bytes() < 2_000 + 1_000 * COMMIT_OVERHEAD_BYTES);
-        assert_eq!(gather.all().count(), 1);
-        assert!(filled >= 1_000 * 1_000 / MEMORY_FACTOR, "{filled}");
+        assert_eq!(gather.all_changes().count(), 1);
+        assert!(filled >= 1_000 * 1_000 / MEMORY_LIMIT_FACTOR, "{filled}");
     }
 
     #[test]
@@ -405,6 +415,6 @@ mod tests {
             (key(1, 2), Some(Bytes::from("o"))),
             (key(1, 3), Some(Bytes::from("n"))),
         ];
-        assert_eq!(merged(newer, older), expected);
+        assert_eq!(merge_changes(newer, older), expected);
     }
 }

@@ -26,8 +26,8 @@
 //! other failed write or sync, no more writes are performed or completed.
 
 mod cleaner;
+mod coalesce;
 mod disk_full;
-mod fold;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -37,20 +37,20 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use raft::{
-    Body, Boot, ChunkWrite, Entry, HardState, Index, LogBase, Message, NodeId, Persist, SnapshotMeta, Space,
-    Token,
+    Body, Boot, ChunkWrite, DiskSpaceLevel, Entry, HardState, Index, LogBase, Message, NodeId, Persist,
+    SnapshotMeta, Token,
 };
 
 use self::cleaner::Cleaner;
-use self::fold::CoalescedWrites;
+use self::coalesce::CoalescedWrites;
 use crate::acknowledgements::coalesce_acknowledgements;
 use crate::ballast::Ballast;
 use crate::codec;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
-use crate::hard_state::{BaseRecord, HardStateRecord};
-use crate::log::{Wal, WalChange, base_of};
+use crate::hard_state::{CompactionRecord, HardStateRecord};
+use crate::log::{Wal, WalChange, entry_position};
 use crate::mark::{Mark, MarkFile};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
@@ -67,13 +67,13 @@ const BATCH_BYTES_MAX: usize = 16 << 20;
 const BATCH_PERSISTS_MAX: usize = 4_096;
 
 /// Number of log bytes after which the recorded fsync position is advanced.
-const MARK_LAG_BYTES: u64 = 8 << 20;
+const SYNCED_POSITION_LAG_BYTES: u64 = 8 << 20;
 
 /// Time after which the recorded fsync position is advanced if there were writes.
-const MARK_LAG: Duration = Duration::from_secs(1);
+const SYNCED_POSITION_LAG_TIME: Duration = Duration::from_secs(1);
 
 /// Time without writes after which the recorded fsync position is advanced to the exact end of the log.
-const MARK_IDLE_DELAY: Duration = Duration::from_millis(100);
+const SYNCED_POSITION_IDLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
 /// and no disk can lose its entire reserve within this time.
@@ -88,7 +88,7 @@ const PERIODIC_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Events reported by the log writer. The callback receives them in order on the log writer's thread, and must not
 /// block.
 #[derive(Debug)]
-pub enum Completion {
+pub enum WriterEvent {
     /// This write and all earlier ones are durable, so `then_send` may be sent. There is one report for all writes
     /// that one sync made durable.
     Persisted {
@@ -97,7 +97,7 @@ pub enum Completion {
         /// Messages that depend on these writes, in order. Acknowledgements that a later one implies are omitted.
         then_send: Vec<(NodeId, Message)>,
     },
-    /// An incoming snapshot was rejected, and its file was deleted. The following [`Completion::Persisted`] omits the
+    /// An incoming snapshot was rejected, and its file was deleted. The following [`WriterEvent::Persisted`] omits the
     /// acknowledgement of this chunk.
     SnapshotRefused {
         /// The snapshot as the leader announced it.
@@ -106,7 +106,7 @@ pub enum Completion {
         reason: SnapshotRejection,
     },
     /// The level of free disk space, reported at startup and after every change.
-    Space(Space),
+    Space(DiskSpaceLevel),
     /// A write or sync has failed. Pending writes will never complete. The process should log the error, step down,
     /// respond to its callers, and exit.
     Failed(Arc<StorageError>),
@@ -125,13 +125,16 @@ pub enum SnapshotRejection {
 
 impl SnapshotRejection {
     /// Converts an error into a rejection. Returns `Err` if the cause is a failure of this node's disk.
-    fn of(error: StorageError, chunk: &ChunkWrite) -> Result<SnapshotRejection, StorageError> {
+    fn from_storage_error(
+        error: StorageError,
+        chunk: &ChunkWrite,
+    ) -> Result<SnapshotRejection, StorageError> {
         match error {
             StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
             StorageError::NoRoom(no_room) => Ok(SnapshotRejection::NoRoom(no_room)),
             // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
             // without data loss.
-            error if error.is_full() => Ok(SnapshotRejection::NoRoom(InsufficientSpace::disk_full(
+            error if error.is_disk_full() => Ok(SnapshotRejection::NoRoom(InsufficientSpace::disk_full(
                 chunk.meta.size_bytes - chunk.offset,
             ))),
             error => Err(error),
@@ -183,7 +186,7 @@ impl LogWriter {
     /// The system cannot start another thread.
     pub fn start(
         self,
-        on_completion: impl FnMut(Completion) + Send + 'static,
+        on_completion: impl FnMut(WriterEvent) + Send + 'static,
     ) -> std::io::Result<WriterHandle> {
         // This channel can be unbounded, because the core submits at most `uncommitted_bytes_max` before it learns that
         // a write is durable. A sender that blocked here would delay heartbeats.
@@ -254,7 +257,7 @@ impl Drop for WriterHandle {
     }
 }
 
-type OnCompletion = Box<dyn FnMut(Completion) + Send>;
+type CompletionCallback = Box<dyn FnMut(WriterEvent) + Send>;
 
 /// The thread's main function. A panic (a failed assertion) is reported like a failed write. Otherwise the node would
 /// wait for this thread forever.
@@ -262,7 +265,7 @@ fn run(
     state: WriterState,
     queue: &Receiver<Persist>,
     is_closing: Arc<AtomicBool>,
-    on_completion: OnCompletion,
+    on_completion: CompletionCallback,
 ) {
     let on_completion = std::sync::Mutex::new(on_completion);
     let metrics = state.metrics.clone();
@@ -275,7 +278,7 @@ fn run(
     });
     if let Err(error) = result {
         metrics.failed.store(1, Ordering::Relaxed);
-        complete(Completion::Failed(Arc::new(error)));
+        complete(WriterEvent::Failed(Arc::new(error)));
         // Keep draining the queue until the handle is dropped, so that it cannot exhaust the memory.
         for refused in queue {
             drop(refused);
@@ -285,7 +288,7 @@ fn run(
 
 struct Writer<'a> {
     state: WriterState,
-    complete: &'a dyn Fn(Completion),
+    complete: &'a dyn Fn(WriterEvent),
     is_closing: Arc<AtomicBool>,
     _verifying: VerifierThread,
     receiving: Option<snapshot::SnapshotReceiver>,
@@ -310,7 +313,7 @@ impl<'a> Writer<'a> {
     fn new(
         state: WriterState,
         is_closing: Arc<AtomicBool>,
-        complete: &'a dyn Fn(Completion),
+        complete: &'a dyn Fn(WriterEvent),
     ) -> Result<Writer<'a>, StorageError> {
         Ok(Writer {
             complete,
@@ -333,20 +336,20 @@ impl<'a> Writer<'a> {
 
     fn run(mut self, queue: &Receiver<Persist>) -> Result<(), StorageError> {
         if !self.report_space() {
-            (self.complete)(Completion::Space(self.state.space.level()));
+            (self.complete)(WriterEvent::Space(self.state.space.level()));
         }
-        self.publish();
+        self.publish_durable_range();
         let mut watched_at = Instant::now();
         loop {
-            let timeout = if self.is_marked() {
+            let timeout = if self.is_synced_position_current() {
                 PERIODIC_CHECK_INTERVAL
             } else {
-                MARK_IDLE_DELAY
+                SYNCED_POSITION_IDLE_DELAY
             };
             match queue.recv_timeout(timeout) {
                 Ok(first) => self.process_queued_writes(first, queue)?,
                 Err(RecvTimeoutError::Timeout) => {
-                    self.raise_mark()?;
+                    self.advance_synced_position()?;
                     if self.must_measure {
                         self.report_space();
                     }
@@ -358,7 +361,7 @@ impl<'a> Writer<'a> {
                 self.run_periodic_checks()?;
             }
         }
-        self.raise_mark()?;
+        self.advance_synced_position()?;
         Ok(())
     }
 
@@ -369,7 +372,7 @@ impl<'a> Writer<'a> {
         queue: &Receiver<Persist>,
     ) -> Result<(), StorageError> {
         (self.busy_at, self.is_resting) = (Instant::now(), false);
-        if self.is_marked() {
+        if self.is_synced_position_current() {
             // Measure the lag of the recorded fsync position from the first write after its last update, not from the
             // start of the preceding idle period.
             self.marked_at = Instant::now();
@@ -403,10 +406,12 @@ impl<'a> Writer<'a> {
             let token = *token;
             let then_send =
                 coalesce_acknowledgements(answers.into_iter().flat_map(|(_, then_send)| then_send));
-            (self.complete)(Completion::Persisted { token, then_send });
+            (self.complete)(WriterEvent::Persisted { token, then_send });
         }
-        if self.unmarked_bytes >= MARK_LAG_BYTES || self.marked_at.elapsed() >= MARK_LAG {
-            self.raise_mark()?;
+        if self.unmarked_bytes >= SYNCED_POSITION_LAG_BYTES
+            || self.marked_at.elapsed() >= SYNCED_POSITION_LAG_TIME
+        {
+            self.advance_synced_position()?;
         }
         Ok(())
     }
@@ -421,13 +426,13 @@ impl<'a> Writer<'a> {
         if let Some(chunk) = &persist.chunk
             && let Err(error) = self.state.snapshots.receive(&mut self.receiving, chunk)
         {
-            let reason = SnapshotRejection::of(error, chunk)?;
+            let reason = SnapshotRejection::from_storage_error(error, chunk)?;
             self.receiving = None;
             let meta = chunk.meta.clone();
             persist
                 .then_send
                 .retain(|(_, message)| !acknowledges_chunk(message, &meta));
-            (self.complete)(Completion::SnapshotRefused { meta, reason });
+            (self.complete)(WriterEvent::SnapshotRefused { meta, reason });
         }
         if let Some(hard) = &persist.hard_state {
             self.commit = self.commit.max(hard.commit);
@@ -439,8 +444,8 @@ impl<'a> Writer<'a> {
     /// Commits a batch, and updates the file `mark` before and after it as needed (steps 2 to 4 in the module
     /// documentation).
     fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
-        if let Some(lower) = self.lower_mark(&fold)? {
-            self.write_mark(lower)?;
+        if let Some(lower) = self.lowered_synced_position(&fold)? {
+            self.write_mark_file(lower)?;
         }
         let is_suspect = fold.is_suspect;
         let hard = HardState {
@@ -458,16 +463,16 @@ impl<'a> Writer<'a> {
             Some(true) => mark.suspicion.or(Some(self.state.boot)),
         };
         if promised || suspicion != mark.suspicion {
-            self.write_mark(Mark {
+            self.write_mark_file(Mark {
                 suspicion,
-                ..self.mark_at_end()
+                ..self.mark_for_log_end()
             })?;
         }
         Ok(())
     }
 
     fn commit_batch(&mut self, fold: CoalescedWrites, hard: HardState) -> Result<(), StorageError> {
-        let removed = fold.removed(&self.state);
+        let removed = fold.removed_indices(&self.state);
         let CoalescedWrites {
             entries,
             base,
@@ -477,7 +482,7 @@ impl<'a> Writer<'a> {
             ..
         } = fold;
         let base_moved = base != self.state.base;
-        let record = base_moved.then_some(BaseRecord {
+        let record = base_moved.then_some(CompactionRecord {
             base,
             membership: base_membership,
         });
@@ -492,13 +497,15 @@ impl<'a> Writer<'a> {
             }),
             base: record,
         };
-        self.fault(FailPoint::WalCommit)?;
+        self.check_failpoint(FailPoint::WalCommit)?;
         let started = Instant::now();
         self.commit_when_space_available(&change, bytes as u64)?;
-        self.state.metrics.batch(count, bytes as u64, started.elapsed());
+        self.state
+            .metrics
+            .record_batch(count, bytes as u64, started.elapsed());
         // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
-        self.state.room.record_written(2 * bytes as u64);
-        self.fault(FailPoint::WalCommitted)?;
+        self.state.room.record_written_bytes(2 * bytes as u64);
+        self.check_failpoint(FailPoint::WalCommitted)?;
         self.unmarked_bytes += bytes as u64;
         self.state.hard = hard;
         self.state.base = base;
@@ -507,15 +514,15 @@ impl<'a> Writer<'a> {
             self.store_members_when_space_available(&memberships)?;
             self.state.memberships = memberships;
         }
-        self.publish();
+        self.publish_durable_range();
         if base_moved {
-            self.cleaner.clean_before(base.id.index.next());
+            self.cleaner.request_cleanup(base.id.index.next());
         }
         Ok(())
     }
 
     /// The lower fsync position to record before this batch, if the batch removes entries at or below the recorded one.
-    fn lower_mark(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
+    fn lowered_synced_position(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
         let mark = *self.state.mark.mark();
         if let Some(snapshot) = fold.reset_to {
             return Ok(Some(Mark {
@@ -529,7 +536,7 @@ impl<'a> Writer<'a> {
         };
         let stays = removed_from.prev();
         let synced = match self.state.wal.entry(stays)? {
-            Some(entry) if stays > self.state.base.id.index => base_of(&entry),
+            Some(entry) if stays > self.state.base.id.index => entry_position(&entry),
             // The remaining log has no entry at that index. It begins at its compaction point, which is durable.
             _ => self.state.base,
         };
@@ -537,7 +544,7 @@ impl<'a> Writer<'a> {
     }
 
     /// The contents for the file `mark`, with the current end of the log as the fsync position.
-    fn mark_at_end(&self) -> Mark {
+    fn mark_for_log_end(&self) -> Mark {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
         Mark {
             synced: self.state.last,
@@ -547,28 +554,28 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn is_marked(&self) -> bool {
+    fn is_synced_position_current(&self) -> bool {
         self.state.mark.mark().synced == self.state.last
     }
 
-    fn raise_mark(&mut self) -> Result<(), StorageError> {
-        if self.is_marked() {
+    fn advance_synced_position(&mut self) -> Result<(), StorageError> {
+        if self.is_synced_position_current() {
             self.marked_at = Instant::now();
             return Ok(());
         }
-        self.write_mark(self.mark_at_end())
+        self.write_mark_file(self.mark_for_log_end())
     }
 
-    fn write_mark(&mut self, mark: Mark) -> Result<(), StorageError> {
+    fn write_mark_file(&mut self, mark: Mark) -> Result<(), StorageError> {
         if mark.suspicion == self.state.mark.mark().suspicion {
             self.state.mark.write(mark)?;
         } else {
-            self.state.mark.write_both(mark)?;
+            self.state.mark.write_both_slots(mark)?;
         }
         self.state
             .metrics
             .mark_writes
-            .store(self.state.mark.writes(), Ordering::Relaxed);
+            .store(self.state.mark.write_count(), Ordering::Relaxed);
         self.unmarked_bytes = 0;
         self.marked_at = Instant::now();
         Ok(())
@@ -578,19 +585,21 @@ impl<'a> Writer<'a> {
     /// failed.
     fn run_periodic_checks(&mut self) -> Result<(), StorageError> {
         self.report_space();
-        if !self.state.lock.is_in_place() {
+        if !self.state.lock.is_directory_unchanged() {
             return Err(StorageError::FolderGone {
-                folder: self.folder().to_owned(),
+                folder: self.data_dir().to_owned(),
             });
         }
         if let Some(error) = self.cleaner.failure() {
             return Err(error);
         }
         self.keep_log_open()?;
-        self.state.snapshots.remove_before(self.state.base.id.index);
+        self.state
+            .snapshots
+            .remove_if_older_than_log(self.state.base.id.index);
         let store = self.state.tables.store();
         store.check()?;
-        if self.state.space.level() != Space::Ample {
+        if self.state.space.level() != DiskSpaceLevel::Ample {
             store.flush_to_free_space()?;
         }
         if self.busy_at.elapsed() < IDLE_FLUSH_DELAY {
@@ -605,12 +614,12 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn folder(&self) -> &Path {
+    fn data_dir(&self) -> &Path {
         self.state.members_path.parent().unwrap_or(Path::new("."))
     }
 
     /// Publishes to readers and metrics which part of the log is durable.
-    fn publish(&self) {
+    fn publish_durable_range(&self) {
         let first = self.state.base.id.index.next();
         self.state.first.store(first.0, Ordering::Release);
         self.state.metrics.first_index.store(first.0, Ordering::Relaxed);
@@ -620,10 +629,10 @@ impl<'a> Writer<'a> {
             .store(self.state.last.id.index.0, Ordering::Relaxed);
     }
 
-    fn fault(&self, point: FailPoint) -> Result<(), StorageError> {
+    fn check_failpoint(&self, point: FailPoint) -> Result<(), StorageError> {
         self.state
             .faults
-            .at(point)
+            .check_failpoint(point)
             .map_err(|source| StorageError::wal(Path::new("wal"), source.into()))
     }
 }

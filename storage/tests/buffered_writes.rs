@@ -18,7 +18,7 @@ use crate::support::{Node, copy_directory, incompressible_bytes, init_data_dir, 
 type Model = BTreeMap<(Table, Vec<u8>), Bytes>;
 
 /// Creates a data directory whose log has this many entries. Returns their positions, by index.
-fn with_log(dir: &Path, entries: u64) -> Vec<LogBase> {
+fn init_dir_with_log(dir: &Path, entries: u64) -> Vec<LogBase> {
     init_data_dir(dir, &[1]);
     let mut node = Node::open(dir);
     let payloads = vec![&b"x"[..]; usize::try_from(entries).unwrap() - 1];
@@ -36,7 +36,7 @@ fn with_log(dir: &Path, entries: u64) -> Vec<LogBase> {
     std::iter::once(LogBase::default()).chain(points).collect()
 }
 
-fn all(tables: &TablesView) -> Model {
+fn all_rows(tables: &TablesView) -> Model {
     let of_table = |table| {
         let rows = tables.scan(table, b"").map(Result::unwrap);
         rows.map(move |(key, value)| ((table, key.to_vec()), value))
@@ -45,7 +45,7 @@ fn all(tables: &TablesView) -> Model {
 }
 
 /// Applies a random commit to both the tables and the model.
-fn commit(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogBase) {
+fn commit_random_changes(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogBase) {
     let mut batch = tables.batch();
     for _ in 0..random.random_range(1..20) {
         let table = Table(random.random_range(1..4));
@@ -67,21 +67,21 @@ fn commit(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogBas
 #[test]
 fn readers_see_buffered_and_stored_rows_as_one_table() {
     let dir = temp_dir();
-    let points = with_log(dir.path(), 2_000);
+    let points = init_dir_with_log(dir.path(), 2_000);
     let mut random = StdRng::seed_from_u64(7);
     let mut models = vec![Model::new()];
     for round in 0..2 {
         let node = Node::start(open(dir.path()).unwrap());
         let tables = &node.tables;
-        let applied = usize::try_from(tables.applied().id.index.0).unwrap();
+        let applied = usize::try_from(tables.applied_position().id.index.0).unwrap();
         assert!(round == 0 || applied > 0, "something was stored by itself");
-        assert!(tables.durable().id.index <= tables.applied().id.index);
+        assert!(tables.durable_position().id.index <= tables.applied_position().id.index);
         models.truncate(applied + 1);
         let mut model = models[applied].clone();
-        assert_eq!(all(&tables.view()), model, "round {round}, at {applied}");
+        assert_eq!(all_rows(&tables.view()), model, "round {round}, at {applied}");
         let mut views = Vec::new();
         for (index, point) in points.iter().enumerate().skip(applied + 1).take(1_000) {
-            commit(tables, &mut model, &mut random, *point);
+            commit_random_changes(tables, &mut model, &mut random, *point);
             models.push(model.clone());
             let key = random.random_range(0..4_000u32).to_be_bytes();
             let expected = model.get(&(Table(2), key.to_vec())).cloned();
@@ -104,13 +104,13 @@ fn readers_see_buffered_and_stored_rows_as_one_table() {
         }
         for (view, was) in &views {
             assert!(
-                all(view) == *was,
+                all_rows(view) == *was,
                 "a view of {} has moved",
-                view.applied().id.index
+                view.applied_position().id.index
             );
         }
         assert!(
-            tables.durable().id.index > Index(applied as u64),
+            tables.durable_position().id.index > Index(applied as u64),
             "stored by itself"
         );
         drop(views);
@@ -132,12 +132,12 @@ fn rows_and_applied_position_are_stored_atomically() {
         }
         Ok(())
     });
-    let mut node = Node::open_with(dir.path(), faults);
+    let mut node = Node::open_with_faults(dir.path(), faults);
     for round in 0..5u64 {
         node.append(1, &[b"a", b"b"]).unwrap();
-        node.apply_to(2 * round + 3);
+        node.apply_through_index(2 * round + 3);
         node.tables.sync().unwrap();
-        assert_eq!(node.tables.durable(), node.tables.applied());
+        assert_eq!(node.tables.durable_position(), node.tables.applied_position());
     }
     node.close();
     let images = count.load(Ordering::SeqCst);
@@ -161,19 +161,19 @@ fn rows_and_applied_position_are_stored_atomically() {
 fn failed_flush_is_fatal_and_reported_to_all_callers() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
-    let mut node = Node::open_with(dir.path(), Faults::fail_nth(FailPoint::StateCommit, 0));
+    let mut node = Node::open_with_faults(dir.path(), Faults::fail_nth(FailPoint::StateCommit, 0));
     node.append(1, &[b"a", b"b"]).unwrap();
-    node.apply_to(2);
+    node.apply_through_index(2);
     let error = node.tables.sync().unwrap_err().to_string();
     assert!(error.contains("injected at StateCommit"), "{error}");
     assert!(node.tables.sync().is_err());
     let batch = node.tables.batch();
-    assert!(batch.commit(node.point(3)).is_err());
-    assert_eq!(node.tables.durable(), LogBase::default());
+    assert!(batch.commit(node.log_position(3)).is_err());
+    assert_eq!(node.tables.durable_position(), LogBase::default());
     node.close();
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.applied, Index(0), "nothing was stored");
-    node.apply_to(3);
+    node.apply_through_index(3);
     node.tables.sync().unwrap();
     node.close();
 }
@@ -195,13 +195,13 @@ fn commit_during_blocked_flush(
         }
         Ok(())
     });
-    let points = with_log(dir.path(), count);
+    let points = init_dir_with_log(dir.path(), count);
     let options = Options {
         space_probe: Some(Arc::new(move || Ok(volume))),
         ..Options::default()
     };
     let node = Node::start(
-        DataDir::open_with(dir.path(), faults)
+        DataDir::open_with_faults(dir.path(), faults)
             .unwrap()
             .start(options)
             .unwrap(),
@@ -241,7 +241,7 @@ fn commits_block_when_flush_falls_behind() {
         assert!(committed.load(Ordering::SeqCst) <= 17);
         assert_eq!(
             node.tables.scan(Table(1), b"").count() as u64,
-            node.tables.applied().id.index.0
+            node.tables.applied_position().id.index.0
         );
     });
 }
@@ -254,8 +254,8 @@ fn slow_flush_does_not_stop_commits() {
         total_bytes: 1 << 41,
     };
     commit_during_blocked_flush(large, 30, 27, |node, _| {
-        assert!(node.tables.applied().id.index.0 >= 27);
-        assert_eq!(node.tables.durable(), LogBase::default());
+        assert!(node.tables.applied_position().id.index.0 >= 27);
+        assert_eq!(node.tables.durable_position(), LogBase::default());
     });
 }
 
@@ -263,11 +263,11 @@ fn slow_flush_does_not_stop_commits() {
 #[test]
 fn legacy_journal_rows_do_not_override_newer_rows() {
     let dir = temp_dir();
-    let points = with_log(dir.path(), 4);
+    let points = init_dir_with_log(dir.path(), 4);
     let value = |path: &Path| {
         let node = Node::start(open(path).unwrap());
         let value = node.tables.get(Table(2), b"k").unwrap();
-        let applied = node.tables.applied().id.index;
+        let applied = node.tables.applied_position().id.index;
         node.close();
         (value.unwrap(), applied)
     };
@@ -298,7 +298,7 @@ fn legacy_journal_rows_do_not_override_newer_rows() {
 #[test]
 fn merges_preserve_rows() {
     let dir = temp_dir();
-    let points = with_log(dir.path(), 200);
+    let points = init_dir_with_log(dir.path(), 200);
     let mut random = StdRng::seed_from_u64(11);
     let mut model = Model::new();
     let mut node = Node::start(open(dir.path()).unwrap());
@@ -311,12 +311,12 @@ fn merges_preserve_rows() {
     batch.commit(points[1]).unwrap();
     for (index, point) in points.iter().enumerate().skip(2) {
         node.tables.sync().unwrap();
-        commit(&node.tables, &mut model, &mut random, *point);
+        commit_random_changes(&node.tables, &mut model, &mut random, *point);
         if index % 25 == 0 {
             node.tables.sync().unwrap();
             node.close();
             node = Node::start(open(dir.path()).unwrap());
-            assert!(all(&node.tables.view()) == model, "after run {index}");
+            assert!(all_rows(&node.tables.view()) == model, "after run {index}");
         }
     }
     for ((table, key), value) in &model {
@@ -330,7 +330,7 @@ fn merges_preserve_rows() {
 fn runs_with_large_rows_are_merged_before_restart() {
     const ROW_BYTES: usize = 10_000_000;
     let dir = temp_dir();
-    let points = with_log(dir.path(), 5);
+    let points = init_dir_with_log(dir.path(), 5);
     let node = Node::start(open(dir.path()).unwrap());
     for point in &points[1..] {
         let mut batch = node.tables.batch();

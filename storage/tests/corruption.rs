@@ -10,12 +10,13 @@ use storage::mark::{SLOT_BYTES, SLOT_STRIDE, Slots};
 use storage::{Finding, OpenError};
 
 use crate::support::{
-    Node, content, copy_directory, init_data_dir, newest_journal, open, options, temp_dir, write_sparse,
+    Node, copy_directory, init_data_dir, newest_journal, open, options, read_without_trailing_zeros,
+    temp_dir, write_sparse,
 };
 
 /// One of three members, with three synced batches of four entries, as used to measure fjall's behaviour under
 /// corruption. The last entries are above the recorded fsync position if `marked` is false.
-struct Sample {
+struct SampleDataDir {
     dir: tempfile::TempDir,
     /// Start offsets of the batches of this run, followed by the end offset.
     batches: Vec<usize>,
@@ -24,7 +25,7 @@ struct Sample {
 
 const ENTRIES: u64 = 12;
 
-fn sample(ids: &[u64], marked: bool) -> Sample {
+fn sample(ids: &[u64], marked: bool) -> SampleDataDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), ids);
     let mut node = Node::open(dir.path());
@@ -33,17 +34,17 @@ fn sample(ids: &[u64], marked: bool) -> Sample {
     for batch in 0..3u8 {
         let payloads: Vec<Vec<u8>> = (0..4).map(|n| vec![b'a' + 4 * batch + n; 40]).collect();
         let payloads: Vec<&[u8]> = payloads.iter().map(Vec::as_slice).collect();
-        batches.push(content(&newest_journal(&dir.path().join("wal"))).len());
+        batches.push(read_without_trailing_zeros(&newest_journal(&dir.path().join("wal"))).len());
         node.append(1, &payloads).unwrap();
     }
-    batches.push(content(&newest_journal(&dir.path().join("wal"))).len());
+    batches.push(read_without_trailing_zeros(&newest_journal(&dir.path().join("wal"))).len());
     if marked {
         node.close();
         let journal = newest_journal(&dir.path().join("wal"))
             .file_name()
             .unwrap()
             .into();
-        return Sample {
+        return SampleDataDir {
             dir,
             batches,
             journal,
@@ -56,7 +57,7 @@ fn sample(ids: &[u64], marked: bool) -> Sample {
         .file_name()
         .unwrap()
         .into();
-    Sample {
+    SampleDataDir {
         dir: copy,
         batches,
         journal,
@@ -65,7 +66,7 @@ fn sample(ids: &[u64], marked: bool) -> Sample {
 
 /// Result of opening a corrupted copy.
 #[derive(Debug, PartialEq)]
-enum Outcome {
+enum OpenOutcome {
     /// All entries are present.
     Whole,
     /// The node starts, but does not count towards a quorum.
@@ -76,34 +77,34 @@ enum Outcome {
     Silent { last: u64 },
 }
 
-impl Sample {
-    fn damaged(&self, change: impl FnOnce(&mut Vec<u8>)) -> tempfile::TempDir {
+impl SampleDataDir {
+    fn corrupted_copy(&self, change: impl FnOnce(&mut Vec<u8>)) -> tempfile::TempDir {
         let copy = temp_dir();
         copy_directory(self.dir.path(), copy.path());
         let path = copy.path().join("wal").join(&self.journal);
-        let mut bytes = content(&path);
+        let mut bytes = read_without_trailing_zeros(&path);
         change(&mut bytes);
         write_sparse(&path, &bytes, 64 << 20);
         copy
     }
 
-    fn outcome(&self, change: impl FnOnce(&mut Vec<u8>)) -> Outcome {
-        outcome(self.damaged(change).path())
+    fn open_outcome(&self, change: impl FnOnce(&mut Vec<u8>)) -> OpenOutcome {
+        open_outcome(self.corrupted_copy(change).path())
     }
 }
 
-fn outcome(dir: &Path) -> Outcome {
+fn open_outcome(dir: &Path) -> OpenOutcome {
     let opened = match open(dir) {
         Ok(opened) => opened,
-        Err(error) => return Outcome::Refused(error.to_string()),
+        Err(error) => return OpenOutcome::Refused(error.to_string()),
     };
     if opened.recovered.suspicion.is_some() {
-        return Outcome::Suspect;
+        return OpenOutcome::Suspect;
     }
     let node = Node::start(opened);
     let last = node.recovered.last.index.0;
     if last != ENTRIES + 1 {
-        return Outcome::Silent { last };
+        return OpenOutcome::Silent { last };
     }
     for (n, payload) in node.payloads()[1..].iter().enumerate() {
         assert_eq!(
@@ -113,18 +114,18 @@ fn outcome(dir: &Path) -> Outcome {
             n + 2
         );
     }
-    Outcome::Whole
+    OpenOutcome::Whole
 }
 
 /// Every kind of corruption of a journal in `wal/`, below the recorded fsync position.
 #[test]
-fn every_kind_of_journal_corruption_raises_suspicion() {
+fn every_kind_of_journal_corruption_makes_node_suspect() {
     let sample = sample(&[1, 2, 3], true);
     let [first, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
-    type Damage = Box<dyn FnOnce(&mut Vec<u8>)>;
-    let rows: Vec<(&str, Damage)> = vec![
+    type CorruptionFn = Box<dyn FnOnce(&mut Vec<u8>)>;
+    let rows: Vec<(&str, CorruptionFn)> = vec![
         (
             "file cut inside the last batch",
             Box::new(move |b| b.truncate(third + 60)),
@@ -175,37 +176,41 @@ fn every_kind_of_journal_corruption_raises_suspicion() {
         ("everything gone", Box::new(|b| b.clear())),
     ];
     for (name, damage) in rows {
-        assert_eq!(sample.outcome(damage), Outcome::Suspect, "{name}");
+        assert_eq!(sample.open_outcome(damage), OpenOutcome::Suspect, "{name}");
     }
 }
 
 /// The last batch is acknowledged but above the recorded fsync position. It proves that the earlier batches were
 /// synced, but corruption within it looks like a write that was never acknowledged. This is the known limitation.
 #[test]
-fn torn_tail_above_mark_is_truncated_and_only_last_batch_is_ambiguous() {
+fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous() {
     let sample = sample(&[1, 2, 3], false);
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
-    assert_eq!(sample.outcome(|_| ()), Outcome::Whole);
+    assert_eq!(sample.open_outcome(|_| ()), OpenOutcome::Whole);
     assert_eq!(
-        sample.outcome(|b| b[second + 60] ^= 1),
-        Outcome::Suspect,
+        sample.open_outcome(|b| b[second + 60] ^= 1),
+        OpenOutcome::Suspect,
         "a later batch proves it"
     );
     assert_eq!(
-        sample.outcome(|b| b.truncate(third + 60)),
-        Outcome::Silent { last: 9 }
+        sample.open_outcome(|b| b.truncate(third + 60)),
+        OpenOutcome::Silent { last: 9 }
     );
-    assert_eq!(sample.outcome(|b| b[end - 1] = 0), Outcome::Silent { last: 9 });
-    let dir = sample.damaged(|b| b.truncate(third + 60));
+    assert_eq!(
+        sample.open_outcome(|b| b[end - 1] = 0),
+        OpenOutcome::Silent { last: 9 }
+    );
+    let dir = sample.corrupted_copy(|b| b.truncate(third + 60));
     let opened = open(dir.path()).unwrap();
     let Some(Finding::TornTail { offset, copy, .. }) = opened.findings.first() else {
         panic!("the cut is told: {:?}", opened.findings)
     };
     assert_eq!(*offset as usize, third);
     let kept = std::fs::read(copy).unwrap();
-    let cut = &content(&sample.dir.path().join("wal").join(&sample.journal))[third..third + 60];
+    let cut =
+        &read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal))[third..third + 60];
     assert!(
         kept.len() > 40 && cut.starts_with(&kept),
         "what was cut off is kept, but for zeros"
@@ -216,16 +221,16 @@ fn torn_tail_above_mark_is_truncated_and_only_last_batch_is_ambiguous() {
 /// the preceding data was synced. So an acknowledged batch above the recorded fsync position must not be mistaken for a
 /// torn write.
 #[test]
-fn corrupt_sequence_number_above_mark_is_not_torn_tail() {
+fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
     let sample = sample(&[1, 2, 3], false);
     for batch in &sample.batches[..3] {
         for bit in 0..64 {
-            let outcome = sample.outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
+            let outcome = sample.open_outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
             let is_last = *batch == sample.batches[2];
             // In the last batch, the flip either preserves the order or falls under the known limitation.
-            let limit = is_last && outcome == Outcome::Silent { last: 9 };
+            let limit = is_last && outcome == OpenOutcome::Silent { last: 9 };
             assert!(
-                matches!(outcome, Outcome::Whole | Outcome::Suspect) || limit,
+                matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect) || limit,
                 "batch at {batch}, bit {bit}: {outcome:?}"
             );
         }
@@ -236,7 +241,7 @@ fn corrupt_sequence_number_above_mark_is_not_torn_tail() {
 #[test]
 fn out_of_order_batch_after_rotation_is_corruption() {
     let sample = sample(&[1, 2, 3], true);
-    let bytes = content(&sample.dir.path().join("wal").join(&sample.journal));
+    let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
@@ -253,7 +258,7 @@ fn out_of_order_batch_after_rotation_is_corruption() {
 #[test]
 fn scanner_detects_every_journal_bit_flip() {
     let sample = sample(&[1, 2, 3], true);
-    let bytes = content(&sample.dir.path().join("wal").join(&sample.journal));
+    let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let whole = scan(&bytes);
     assert!(whole.bad.is_none());
     let items = |bytes: &[u8]| {
@@ -293,35 +298,35 @@ fn scanner_detects_every_journal_bit_flip() {
 
 /// Opens the data directory after a sample of the same bit flips. Entries are never lost or changed silently.
 #[test]
-fn bit_flips_below_mark_never_lose_data_silently() {
+fn bit_flips_below_synced_position_never_lose_data_silently() {
     let sample = sample(&[1, 2, 3], true);
-    let length = content(&sample.dir.path().join("wal").join(&sample.journal)).len();
+    let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for byte in (0..length).step_by(23) {
-        let outcome = sample.outcome(|bytes| bytes[byte] ^= 1 << (byte % 8));
+        let outcome = sample.open_outcome(|bytes| bytes[byte] ^= 1 << (byte % 8));
         assert!(
-            matches!(outcome, Outcome::Whole | Outcome::Suspect),
+            matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect),
             "byte {byte}: {outcome:?}"
         );
     }
 }
 
 #[test]
-fn zeroed_sector_below_mark_raises_suspicion() {
+fn zeroed_sector_below_synced_position_is_detected_as_data_loss() {
     let sample = sample(&[1, 2, 3], true);
-    let length = content(&sample.dir.path().join("wal").join(&sample.journal)).len();
+    let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for sector in 0..length.div_ceil(512) {
-        let outcome = sample.outcome(|bytes| {
+        let outcome = sample.open_outcome(|bytes| {
             let end = ((sector + 1) * 512).min(bytes.len());
             bytes[sector * 512..end].fill(0);
         });
-        assert_eq!(outcome, Outcome::Suspect, "sector {sector}");
+        assert_eq!(outcome, OpenOutcome::Suspect, "sector {sector}");
     }
 }
 
 #[test]
-fn suspicion_survives_restarts_until_cleared() {
+fn suspected_data_loss_survives_restarts_until_cleared() {
     let sample = sample(&[1, 2, 3], true);
-    let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
+    let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
     assert_eq!(since, Some(Boot(2)));
     // After a leader has resent the lost entries and after two restarts, the node is still suspect (possible data
@@ -345,7 +350,7 @@ fn suspicion_survives_restarts_until_cleared() {
 /// The Raft core can detect data loss that the storage cannot. It then marks the node as suspect from this process
 /// start on.
 #[test]
-fn suspicion_raised_by_core_is_persisted() {
+fn data_loss_detected_by_core_is_persisted() {
     let sample = sample(&[1, 2, 3], true);
     let mut node = Node::open(sample.dir.path());
     assert_eq!(node.recovered.suspicion, None);
@@ -369,15 +374,15 @@ fn suspicion_raised_by_core_is_persisted() {
 /// A suspect node (one with possible data loss) that loses more data must catch up again. Its suspect state gets a new
 /// boot number, so that a leader that was about to clear the old state starts over.
 #[test]
-fn additional_loss_renews_suspicion() {
+fn additional_data_loss_renews_suspect_state() {
     let sample = sample(&[1, 2, 3], true);
-    let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
+    let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let mut node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, Some(Boot(2)));
     node.append(1, &[b"refilled", b"refilled"]).unwrap();
     node.close();
     let path = newest_journal(&dir.path().join("wal"));
-    let bytes = content(&path);
+    let bytes = read_without_trailing_zeros(&path);
     write_sparse(&path, &bytes[..bytes.len() - 20], 64 << 20);
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.suspicion, Some(Boot(3)), "{:?}", opened.findings);
@@ -388,23 +393,23 @@ fn additional_loss_renews_suspicion() {
 }
 
 #[test]
-fn suspicion_survives_corrupt_mark_slot() {
+fn suspect_state_survives_one_corrupt_mark_file_slot() {
     let sample = sample(&[1, 2, 3], true);
     for slot in 0..2 {
-        let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
-        assert_eq!(outcome(dir.path()), Outcome::Suspect);
+        let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
+        assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
         let mut bytes = std::fs::read(dir.path().join("mark")).unwrap();
         bytes[slot * SLOT_STRIDE as usize + 30] ^= 1;
         std::fs::write(dir.path().join("mark"), bytes).unwrap();
-        assert_eq!(outcome(dir.path()), Outcome::Suspect, "slot {slot}");
+        assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect, "slot {slot}");
     }
 }
 
 #[test]
-fn suspicion_is_persisted_before_truncation() {
+fn suspected_data_loss_is_persisted_before_truncation() {
     let sample = sample(&[1, 2, 3], true);
     let second = sample.batches[1];
-    let dir = sample.damaged(|bytes| bytes[second + 60] ^= 1);
+    let dir = sample.corrupted_copy(|bytes| bytes[second + 60] ^= 1);
     let path = dir.path().to_owned();
     let seen = std::sync::Arc::new(std::sync::Mutex::new(Vec::new()));
     let log = seen.clone();
@@ -418,7 +423,7 @@ fn suspicion_is_persisted_before_truncation() {
         }
         Ok(())
     });
-    assert!(crate::support::open_with(dir.path(), faults).is_err());
+    assert!(crate::support::open_with_faults(dir.path(), faults).is_err());
     assert_eq!(*seen.lock().unwrap(), [Some(Boot(2))]);
     assert_eq!(
         open(dir.path()).unwrap().recovered.suspicion,
@@ -431,7 +436,7 @@ fn suspicion_is_persisted_before_truncation() {
 fn suspect_single_node_starts_only_after_accept_loss() {
     let sample = sample(&[1], true);
     let third = sample.batches[2];
-    let dir = sample.damaged(|bytes| bytes.truncate(third + 60));
+    let dir = sample.corrupted_copy(|bytes| bytes.truncate(third + 60));
     for _ in 0..2 {
         let Err(error) = open(dir.path()) else {
             panic!("a lone suspect serves")
@@ -464,7 +469,7 @@ fn single_node_starts_once_newest_log_is_restored() {
     let sample = sample(&[1], true);
     let third = sample.batches[2];
     let mut whole = Vec::new();
-    let dir = sample.damaged(|bytes| {
+    let dir = sample.corrupted_copy(|bytes| {
         whole.clone_from(bytes);
         bytes.truncate(third);
     });
@@ -478,14 +483,14 @@ fn single_node_starts_once_newest_log_is_restored() {
 fn single_node_does_not_truncate_corruption_without_operator() {
     let sample = sample(&[1], true);
     let second = sample.batches[1];
-    let dir = sample.damaged(|bytes| bytes[second + 60] ^= 1);
-    let before = content(&dir.path().join("wal").join(&sample.journal));
+    let dir = sample.corrupted_copy(|bytes| bytes[second + 60] ^= 1);
+    let before = read_without_trailing_zeros(&dir.path().join("wal").join(&sample.journal));
     let Err(error) = open(dir.path()) else {
         panic!("a lone suspect serves")
     };
     assert!(error.to_string().contains("checksum"), "{error}");
     assert_eq!(
-        content(&dir.path().join("wal").join(&sample.journal)),
+        read_without_trailing_zeros(&dir.path().join("wal").join(&sample.journal)),
         before,
         "the evidence was touched"
     );
@@ -494,9 +499,9 @@ fn single_node_does_not_truncate_corruption_without_operator() {
 #[test]
 fn force_single_makes_member_only_voter_of_new_cluster() {
     let sample = sample(&[1, 2, 3], true);
-    let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
-    assert_eq!(outcome(dir.path()), Outcome::Suspect);
-    let report = storage::recover::force_single(
+    let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
+    assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
+    let report = storage::recover::force_single_node(
         dir.path(),
         storage::ClusterId(0xd2),
         storage::StateLayout::default(),
@@ -520,7 +525,7 @@ fn force_single_records_former_cluster() {
     assert_eq!(before.former_cluster_id, None);
     let left = before.cluster_id;
     drop(before);
-    storage::recover::force_single(
+    storage::recover::force_single_node(
         dir.path(),
         storage::ClusterId(0xd2),
         storage::StateLayout::default(),
@@ -532,15 +537,15 @@ fn force_single_records_former_cluster() {
 }
 
 #[test]
-fn old_copy_is_suspect_and_gets_unused_boot_number() {
+fn stale_data_dir_copy_is_suspect_and_gets_unused_boot_number() {
     // A data directory copied before other members joined is also restored by them, so it is not treated as a single
     // node.
     for members in [&[1][..], &[1, 2, 3]] {
         let dir = temp_dir();
         init_data_dir(dir.path(), members);
         Node::open(dir.path()).close();
-        let folder = storage::DataDir::open(dir.path()).unwrap();
-        folder.mark_old_copy(Boot(7)).unwrap();
+        let directory = storage::DataDir::open(dir.path()).unwrap();
+        directory.mark_as_stale_copy(Boot(7)).unwrap();
         for boot in [8, 9] {
             let opened = open(dir.path()).unwrap();
             assert_eq!(opened.identity.boot, Boot(boot));
@@ -555,7 +560,7 @@ fn single_node_without_mark_and_log_gets_unused_boot_number() {
     init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"a"]).unwrap();
-    node.apply_to(2);
+    node.apply_through_index(2);
     node.tables.sync().unwrap();
     node.close();
     assert!(storage::recover::is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
@@ -575,11 +580,11 @@ fn only_voter_keeps_membership_after_losing_log() {
     init_data_dir(dir.path(), &[1, 2, 3]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"a"]).unwrap();
-    node.apply_to(2);
+    node.apply_through_index(2);
     node.tables.sync().unwrap();
     node.close();
     // The entry that makes it the only voter is not in the state yet.
-    storage::recover::force_single(
+    storage::recover::force_single_node(
         dir.path(),
         storage::ClusterId(0xd2),
         storage::StateLayout::default(),
@@ -594,7 +599,7 @@ fn only_voter_keeps_membership_after_losing_log() {
 }
 
 #[test]
-fn every_mark_bit_flip_is_detected() {
+fn every_bit_flip_in_mark_file_is_detected() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2, 3]);
     Node::open(dir.path()).close();
@@ -623,7 +628,7 @@ fn every_mark_bit_flip_is_detected() {
 }
 
 #[test]
-fn bad_slot_is_repaired_but_raises_suspicion_with_torn_tail() {
+fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
     let sample = sample(&[1, 2, 3], false);
     let third = sample.batches[2];
     let spoil = |dir: &Path| {
@@ -631,7 +636,7 @@ fn bad_slot_is_repaired_but_raises_suspicion_with_torn_tail() {
         bytes[20] ^= 1;
         std::fs::write(dir.join("mark"), bytes).unwrap();
     };
-    let dir = sample.damaged(|_| ());
+    let dir = sample.corrupted_copy(|_| ());
     spoil(dir.path());
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.suspicion, None);
@@ -642,13 +647,13 @@ fn bad_slot_is_repaired_but_raises_suspicion_with_torn_tail() {
         "the slot is healed"
     );
 
-    let dir = sample.damaged(|bytes| bytes.truncate(third + 60));
+    let dir = sample.corrupted_copy(|bytes| bytes.truncate(third + 60));
     spoil(dir.path());
-    assert_eq!(outcome(dir.path()), Outcome::Suspect);
+    assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
 }
 
 #[test]
-fn missing_mark_makes_member_suspect_and_stops_single_node() {
+fn missing_mark_file_makes_member_suspect_and_stops_single_node() {
     for ids in [&[1u64][..], &[1, 2, 3]] {
         for lose in [
             |path: &Path| std::fs::remove_file(path),
@@ -706,12 +711,12 @@ fn conflicting_votes_in_one_term_are_rejected() {
 fn log_truncated_below_applied_position_is_reset_and_suspect() {
     let sample = sample(&[1, 2, 3], true);
     let node = Node::open(sample.dir.path());
-    node.apply_to(13);
+    node.apply_through_index(13);
     node.tables.sync().unwrap();
     node.close();
     let path = newest_journal(&sample.dir.path().join("wal"));
     let third = sample.batches[2];
-    let bytes = content(&path);
+    let bytes = read_without_trailing_zeros(&path);
     write_sparse(&path, &bytes[..third + 60], 64 << 20);
     let opened = open(sample.dir.path()).unwrap();
     assert!(opened.recovered.suspicion.is_some());
@@ -737,7 +742,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     // `wal/` is missing: the node is suspect, and the log starts at the applied position.
     let sample_a = sample(&[1, 2, 3], true);
     let node = Node::open(sample_a.dir.path());
-    node.apply_to(8);
+    node.apply_through_index(8);
     node.tables.sync().unwrap();
     node.close();
     std::fs::remove_dir_all(sample_a.dir.path().join("wal")).unwrap();
@@ -757,7 +762,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     // A fjall manifest is missing: however fjall handles that, the loss must not be silent.
     let sample_c = sample(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_c.dir.path().join("wal/keyspaces/0")).unwrap();
-    assert_eq!(outcome(sample_c.dir.path()), Outcome::Suspect);
+    assert_eq!(open_outcome(sample_c.dir.path()), OpenOutcome::Suspect);
 }
 
 #[test]
@@ -774,7 +779,7 @@ fn missing_journal_is_corruption() {
 #[test]
 fn corrupt_sealed_journal_is_detected_in_both_databases() {
     let sample = sample(&[1, 2, 3], true);
-    let bytes = content(&sample.dir.path().join("wal").join(&sample.journal));
+    let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let dir = temp_dir();
     std::fs::write(dir.path().join("0.jnl"), &bytes[..bytes.len() - 3]).unwrap();
     let newest = |database| scan_journals(dir.path(), database).unwrap();

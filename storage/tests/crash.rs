@@ -13,8 +13,8 @@ use storage::Table;
 use storage::fault::{FailPoint, Faults};
 
 use crate::support::{
-    Node, content, copy_directory, init_data_dir, init_data_dir_with, members, newest_journal, open,
-    read_sparse, temp_dir, write_sparse,
+    Node, copy_directory, init_data_dir, init_data_dir_with_faults, members, newest_journal, open,
+    read_sparse, read_without_trailing_zeros, temp_dir, write_sparse,
 };
 
 /// The acknowledged state, and the operations in progress.
@@ -76,13 +76,13 @@ impl CrashImageRecorder {
 
 /// Opens an image twice (the first open repairs it, the second must find nothing to repair), and compares it with the
 /// state that was acknowledged when it was taken.
-fn check(image: &CrashImage, name: &str) {
+fn check_crash_image(image: &CrashImage, name: &str) {
     for round in ["first", "second"] {
         let name = format!("{name}, {round} open");
         let opened = open(&image.dir).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(opened.recovered.suspicion, None, "{name}: {:?}", opened.findings);
         let node = Node::start(opened);
-        let first = node.reader.first().0;
+        let first = node.reader.first_index().0;
         for (index, payload) in &image.promise.entries {
             let may_be_cut = image.promise.truncating_from.is_some_and(|from| *index >= from);
             if *index < first || may_be_cut {
@@ -129,7 +129,7 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     camera.update_acknowledged(|promise| promise.vote = (2, Some(3)));
     // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (R44).
     camera.update_acknowledged(|promise| promise.truncating_from = Some(3));
-    let truncate_from = Some(node.truncation(3));
+    let truncate_from = Some(node.prepare_truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);
     let hard_state = Some(HardState {
         term: Term(3),
@@ -157,14 +157,14 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
         ..Persist::default()
     })
     .unwrap();
-    node.apply_to(4);
+    node.apply_through_index(4);
     let made = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
         .unwrap();
     assert_eq!(made.last.index, Index(4));
     node.tables.sync().unwrap();
-    let compact_to = Some(node.point(3));
+    let compact_to = Some(node.log_position(3));
     node.persist(Persist {
         compact_to,
         ..Persist::default()
@@ -178,7 +178,7 @@ fn crash_at_any_failpoint_loses_nothing() {
     init_data_dir(dir.path(), &[1]);
     Node::open(dir.path()).close();
     let camera = CrashImageRecorder::new(dir.path(), album.path());
-    let mut node = Node::open_with(dir.path(), camera.faults());
+    let mut node = Node::open_with_faults(dir.path(), camera.faults());
     run_workload(&mut node, &camera);
     node.close();
     let images = camera.images.lock().unwrap();
@@ -194,7 +194,7 @@ fn crash_at_any_failpoint_loses_nothing() {
         assert!(seen(point) > 0, "the scenario never met {point:?}");
     }
     for (n, image) in images.iter().enumerate() {
-        check(image, &format!("image {n} at {:?}", image.point));
+        check_crash_image(image, &format!("image {n} at {:?}", image.point));
     }
 }
 
@@ -203,7 +203,7 @@ fn power_cut_within_batch_keeps_acknowledged_data() {
     let (dir, album) = (temp_dir(), temp_dir());
     init_data_dir(dir.path(), &[1]);
     let camera = CrashImageRecorder::new(dir.path(), album.path());
-    let mut node = Node::open_with(dir.path(), camera.faults());
+    let mut node = Node::open_with_faults(dir.path(), camera.faults());
     for round in 0..3u64 {
         let payload = vec![b'a' + round as u8; 1_300];
         node.append(1, &[&payload, b"x"]).unwrap();
@@ -217,17 +217,17 @@ fn power_cut_within_batch_keeps_acknowledged_data() {
     let mut variants = 0;
     for pair in images.windows(2) {
         if (pair[0].point, pair[1].point) == (FailPoint::WalCommit, FailPoint::WalCommitted) {
-            variants += torn_variants(&pair[0], &pair[1], &album.path().join("torn"));
+            variants += check_torn_writes(&pair[0], &pair[1], &album.path().join("torn"));
         }
     }
     assert!(variants >= 30, "{variants} variants");
 }
 
 /// Checks every way in which the bytes written between `before` and `after` may have reached the disk.
-fn torn_variants(before: &CrashImage, after: &CrashImage, scratch: &Path) -> usize {
+fn check_torn_writes(before: &CrashImage, after: &CrashImage, scratch: &Path) -> usize {
     let journal = newest_journal(&after.dir.join("wal"));
-    let old = content(&newest_journal(&before.dir.join("wal"))).len();
-    let new = content(&journal);
+    let old = read_without_trailing_zeros(&newest_journal(&before.dir.join("wal"))).len();
+    let new = read_without_trailing_zeros(&journal);
     let length = std::fs::metadata(&journal).unwrap().len();
     let mut variants: Vec<(String, Vec<u8>)> = Vec::new();
     for cut in (old..new.len()).step_by(97) {
@@ -255,7 +255,7 @@ fn torn_variants(before: &CrashImage, after: &CrashImage, scratch: &Path) -> usi
             dir: scratch.to_owned(),
             promise: before.promise.clone(),
         };
-        check(&image, &name);
+        check_crash_image(&image, &name);
     }
     count
 }
@@ -267,12 +267,12 @@ fn state_with_reordered_pages_is_restored_from_log() {
     let mut node = Node::open(dir.path());
     for round in 0..4u64 {
         node.append(1, &[&[b'a' + round as u8; 700]]).unwrap();
-        node.apply_journaled_to(round + 2);
+        node.apply_journaled_through_index(round + 2);
     }
     node.close();
     let journal = newest_journal(&dir.path().join("state"));
     let (bytes, length) = read_sparse(&journal).unwrap();
-    let used = content(&journal).len();
+    let used = read_without_trailing_zeros(&journal).len();
     let scratch = temp_dir();
     for sector in 0..used.div_ceil(512) {
         let image = scratch.path().join(sector.to_string());
@@ -292,7 +292,7 @@ fn state_with_reordered_pages_is_restored_from_log() {
         );
         assert_eq!(node.recovered.last.index, Index(5));
         assert!(node.recovered.applied < Index(5), "sector {sector}");
-        node.apply_to(5);
+        node.apply_through_index(5);
         let rows: Vec<_> = node
             .tables
             .scan(storage::Table(1), b"")
@@ -326,7 +326,7 @@ fn failed_write_is_fatal_and_stops_completions() {
             }
             Ok(())
         });
-        let mut node = Node::open_with(dir.path(), faults);
+        let mut node = Node::open_with_faults(dir.path(), faults);
         node.append(1, &[b"kept"]).unwrap();
         armed.store(true, std::sync::atomic::Ordering::SeqCst);
         let error = node.vote(5, 1).unwrap_err();
@@ -359,32 +359,32 @@ fn failed_write_is_fatal_and_stops_completions() {
 fn initialization_survives_crash_at_every_step() {
     let (dir, album) = (temp_dir(), temp_dir());
     let camera = CrashImageRecorder::new(dir.path(), album.path());
-    init_data_dir_with(dir.path(), &[1], camera.faults()).unwrap();
+    init_data_dir_with_faults(dir.path(), &[1], camera.faults()).unwrap();
     let images = camera.images.lock().unwrap();
     assert!(images.len() >= 8, "{} images", images.len());
     for (n, image) in images.iter().enumerate() {
-        let mut folder = storage::DataDir::open(&image.dir).unwrap();
-        let stage = folder
+        let mut directory = storage::DataDir::open(&image.dir).unwrap();
+        let stage = directory
             .stage()
             .unwrap_or_else(|error| panic!("image {n} at {:?}: {error}", image.point));
         match stage {
             storage::InitStage::Empty => {
-                folder
-                    .begin(crate::support::NODE, crate::support::INCARNATION, None)
+                directory
+                    .begin_init(crate::support::NODE, crate::support::INCARNATION, None)
                     .unwrap();
-                folder
-                    .finish(crate::support::CLUSTER, Some(&members(&[1])))
+                directory
+                    .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
                     .unwrap();
             }
             storage::InitStage::Begun { incarnation, .. } => {
                 assert_eq!(incarnation, crate::support::INCARNATION);
-                folder
-                    .finish(crate::support::CLUSTER, Some(&members(&[1])))
+                directory
+                    .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
                     .unwrap();
             }
             storage::InitStage::Formed => {}
         }
-        drop(folder);
+        drop(directory);
         let node = Node::open(&image.dir);
         assert_eq!(
             node.recovered.configurations,
@@ -397,11 +397,11 @@ fn initialization_survives_crash_at_every_step() {
 }
 
 #[test]
-fn entries_above_mark_are_rewritten_before_sending() {
+fn entries_above_synced_position_are_rewritten_before_sending() {
     let (dir, album) = (temp_dir(), temp_dir());
     init_data_dir(dir.path(), &[1]);
     let camera = CrashImageRecorder::new(dir.path(), album.path());
-    let mut node = Node::open_with(dir.path(), camera.faults());
+    let mut node = Node::open_with_faults(dir.path(), camera.faults());
     node.append(1, &[b"above the mark"]).unwrap();
     node.close();
     // The image just after the commit, when the entry is above the recorded fsync position.
@@ -410,11 +410,11 @@ fn entries_above_mark_are_rewritten_before_sending() {
         .iter()
         .find(|image| image.point == FailPoint::WalCommitted)
         .unwrap();
-    let before = content(&newest_journal(&image.dir.join("wal"))).len();
+    let before = read_without_trailing_zeros(&newest_journal(&image.dir.join("wal"))).len();
     let opened = open(&image.dir).unwrap();
     assert_eq!(opened.recovered.last.index, Index(2));
     drop(opened);
-    let journal = content(&newest_journal(&image.dir.join("wal")));
+    let journal = read_without_trailing_zeros(&newest_journal(&image.dir.join("wal")));
     let mut rewritten = 0;
     storage::journal::scan_items(&journal[before..], &mut |item| {
         rewritten += usize::from(item.key == 2u64.to_be_bytes());
@@ -437,13 +437,13 @@ fn newest_journal_is_rewritten_before_appending() {
         seen.lock().unwrap().push(point);
         Ok(())
     });
-    Node::open_with(dir.path(), faults).close();
+    Node::open_with_faults(dir.path(), faults).close();
     assert_eq!(
         order.lock().unwrap().first(),
         Some(&FailPoint::JournalWrittenAgain)
     );
     let failing = Faults::fail_nth(FailPoint::JournalWrittenAgain, 0);
-    assert!(crate::support::open_with(dir.path(), failing).is_err());
+    assert!(crate::support::open_with_faults(dir.path(), failing).is_err());
     let node = Node::open(dir.path());
     assert_eq!(
         (node.recovered.last.index, node.recovered.suspicion),
@@ -452,11 +452,11 @@ fn newest_journal_is_rewritten_before_appending() {
 }
 
 #[test]
-fn vote_is_in_log_and_mark_before_sending() {
+fn both_copies_of_vote_are_durable_before_sending() {
     let (dir, album) = (temp_dir(), temp_dir());
     init_data_dir(dir.path(), &[1, 2, 3]);
     let camera = CrashImageRecorder::new(dir.path(), album.path());
-    let mut node = Node::open_with(dir.path(), camera.faults());
+    let mut node = Node::open_with_faults(dir.path(), camera.faults());
     node.vote(7, 2).unwrap();
     copy_directory(dir.path(), &album.path().join("answered"));
     node.close();

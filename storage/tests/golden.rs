@@ -129,12 +129,12 @@ fn write_fixture_directory(dir: &Path) {
     node.append(1, &[b"two", b"three", b"four"]).unwrap();
     node.vote(2, 1).unwrap();
     // Data directories of the first versions also have state rows in fjall's journal.
-    node.apply_journaled_to(4);
+    node.apply_journaled_through_index(4);
     node.snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
         .unwrap();
     node.tables.sync().unwrap();
-    let compact_to = Some(node.point(2));
+    let compact_to = Some(node.log_position(2));
     node.persist(Persist {
         compact_to,
         ..Persist::default()
@@ -220,20 +220,20 @@ fn directories_of_every_version_open() {
         let dir = temp_dir();
         write_fixture_directory(dir.path());
         std::fs::create_dir_all(fixture("v1").parent().unwrap()).unwrap();
-        std::fs::write(fixture("v1"), pack(dir.path())).unwrap();
+        std::fs::write(fixture("v1"), pack_directory(dir.path())).unwrap();
     }
     let dir = temp_dir();
-    unpack(&std::fs::read(fixture("v1")).unwrap(), dir.path());
+    unpack_directory(&std::fs::read(fixture("v1")).unwrap(), dir.path());
     check_fixture_directory(dir.path(), "v1");
 }
 
 /// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A
 /// journal is 64 MiB of mostly zeros, so only its content and its length are kept.
-fn pack(dir: &Path) -> Vec<u8> {
+fn pack_directory(dir: &Path) -> Vec<u8> {
     let mut archive = Vec::new();
-    let mut folders = vec![dir.to_owned()];
-    while let Some(folder) = folders.pop() {
-        let mut entries: Vec<_> = std::fs::read_dir(&folder)
+    let mut dirs = vec![dir.to_owned()];
+    while let Some(directory) = dirs.pop() {
+        let mut entries: Vec<_> = std::fs::read_dir(&directory)
             .unwrap()
             .flatten()
             .map(|it| it.path())
@@ -243,7 +243,7 @@ fn pack(dir: &Path) -> Vec<u8> {
             let name = path.strip_prefix(dir).unwrap().to_str().unwrap().to_owned();
             if path.is_dir() {
                 archive.extend_from_slice(format!("{name}/ 0 0\n").as_bytes());
-                folders.push(path);
+                dirs.push(path);
                 continue;
             }
             let (mut bytes, length) = read_sparse(&path).unwrap();
@@ -259,7 +259,7 @@ fn pack(dir: &Path) -> Vec<u8> {
     archive
 }
 
-fn unpack(mut archive: &[u8], dir: &Path) {
+fn unpack_directory(mut archive: &[u8], dir: &Path) {
     while let Some(end) = archive.iter().position(|byte| *byte == b'\n') {
         let line = std::str::from_utf8(&archive[..end]).unwrap().to_owned();
         archive = &archive[end + 1..];

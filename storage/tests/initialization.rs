@@ -8,21 +8,21 @@ use crate::support::{CLUSTER, INCARNATION, NODE, Node, init_data_dir, members, o
 #[test]
 fn bootstrap_and_joining_nodes_initialize_directories() {
     let dir = temp_dir();
-    let mut folder = DataDir::open(dir.path()).unwrap();
-    assert_eq!(folder.stage().unwrap(), InitStage::Empty);
-    folder.begin(NodeId(2), INCARNATION, None).unwrap();
-    let begun = InitStage::Begun {
+    let mut directory = DataDir::open(dir.path()).unwrap();
+    assert_eq!(directory.stage().unwrap(), InitStage::Empty);
+    directory.begin_init(NodeId(2), INCARNATION, None).unwrap();
+    let started = InitStage::Begun {
         node_id: NodeId(2),
         incarnation: INCARNATION,
         cluster_id: None,
     };
-    assert_eq!(folder.stage().unwrap(), begun);
-    drop(folder);
-    let mut folder = DataDir::open(dir.path()).unwrap();
-    assert_eq!(folder.stage().unwrap(), begun);
-    folder.finish(CLUSTER, None).unwrap();
-    assert_eq!(folder.stage().unwrap(), InitStage::Formed);
-    drop(folder);
+    assert_eq!(directory.stage().unwrap(), started);
+    drop(directory);
+    let mut directory = DataDir::open(dir.path()).unwrap();
+    assert_eq!(directory.stage().unwrap(), started);
+    directory.finish_init(CLUSTER, None).unwrap();
+    assert_eq!(directory.stage().unwrap(), InitStage::Formed);
+    drop(directory);
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.cluster_id, CLUSTER);
     assert_eq!(opened.recovered.configurations, vec![]);
@@ -43,16 +43,16 @@ fn bootstrap_and_joining_nodes_initialize_directories() {
 #[test]
 fn out_of_order_steps_are_rejected() {
     let dir = temp_dir();
-    let mut folder = DataDir::open(dir.path()).unwrap();
+    let mut directory = DataDir::open(dir.path()).unwrap();
     assert!(matches!(
-        folder.finish(CLUSTER, None),
+        directory.finish_init(CLUSTER, None),
         Err(OpenError::WrongStage { .. })
     ));
-    drop(folder);
+    drop(directory);
     init_data_dir(dir.path(), &[1]);
-    let mut folder = DataDir::open(dir.path()).unwrap();
+    let mut directory = DataDir::open(dir.path()).unwrap();
     assert!(matches!(
-        folder.begin(NODE, INCARNATION, None),
+        directory.begin_init(NODE, INCARNATION, None),
         Err(OpenError::WrongStage { .. })
     ));
 }
@@ -131,10 +131,10 @@ fn directory_with_foreign_files_is_left_untouched() {
         panic!("the folder was taken for an empty one")
     };
     assert!(matches!(error, OpenError::NotEmpty { .. }), "{error}");
-    let told = error.to_string();
+    let reported = error.to_string();
     assert!(
-        told.contains("(derby-data)") && told.contains("RNACOS_DATA_DIR"),
-        "{told}"
+        reported.contains("(derby-data)") && reported.contains("RNACOS_DATA_DIR"),
+        "{reported}"
     );
     assert_eq!(
         std::fs::read_dir(dir.path()).unwrap().count(),
@@ -188,7 +188,7 @@ fn corrupt_format_file_is_rejected() {
 }
 
 #[test]
-fn missing_format_file_is_restored_from_mark() {
+fn missing_format_file_is_recreated() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -207,7 +207,7 @@ fn missing_format_file_is_restored_from_mark() {
 }
 
 #[test]
-fn data_without_mark_and_format_is_rejected_and_untouched() {
+fn data_without_identity_files_is_rejected_and_untouched() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -216,8 +216,8 @@ fn data_without_mark_and_format_is_rejected_and_untouched() {
     for name in ["FORMAT", "mark"] {
         std::fs::remove_file(dir.path().join(name)).unwrap();
     }
-    let mut folder = DataDir::open(dir.path()).unwrap();
-    let Err(error) = folder.stage() else {
+    let mut directory = DataDir::open(dir.path()).unwrap();
+    let Err(error) = directory.stage() else {
         panic!("taken for empty")
     };
     assert!(matches!(error, OpenError::UnknownData { .. }), "{error}");
@@ -225,9 +225,9 @@ fn data_without_mark_and_format_is_rejected_and_untouched() {
         error.to_string().contains("rnacos recover accept-loss"),
         "{error}"
     );
-    assert!(folder.begin(NODE, INCARNATION, None).is_err());
+    assert!(directory.begin_init(NODE, INCARNATION, None).is_err());
     assert!(!dir.path().join("aside").exists());
-    drop(folder);
+    drop(directory);
     // The operator can accept the loss: the data is quarantined, and the directory is usable again.
     let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert!(!report.findings.is_empty());
@@ -245,9 +245,9 @@ fn leftovers_of_interrupted_initialization_are_quarantined() {
     for name in ["FORMAT", "mark"] {
         std::fs::remove_file(dir.path().join(name)).unwrap();
     }
-    let mut folder = DataDir::open(dir.path()).unwrap();
-    assert_eq!(folder.stage().unwrap(), InitStage::Empty);
-    folder.begin(NODE, INCARNATION, Some(CLUSTER)).unwrap();
+    let mut directory = DataDir::open(dir.path()).unwrap();
+    assert_eq!(directory.stage().unwrap(), InitStage::Empty);
+    directory.begin_init(NODE, INCARNATION, Some(CLUSTER)).unwrap();
     let kept = std::fs::read_dir(dir.path().join("aside")).unwrap().count();
     assert_eq!(kept, 2, "wal and state");
 }

@@ -9,13 +9,13 @@ use storage::{Finding, Table};
 use crate::support::{Node, init_data_dir, newest_journal, open, read_sparse, temp_dir};
 
 /// A member with entries 2 to 6 in separate batches, applied one by one and closed cleanly.
-fn member() -> tempfile::TempDir {
+fn member_data_dir() -> tempfile::TempDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2, 3]);
     let mut node = Node::open(dir.path());
     for n in 2..=6u64 {
         node.append(1, &[format!("entry {n}").as_bytes()]).unwrap();
-        node.apply_journaled_to(n);
+        node.apply_journaled_through_index(n);
     }
     node.tables.sync().unwrap();
     node.close();
@@ -23,7 +23,7 @@ fn member() -> tempfile::TempDir {
 }
 
 /// Splits the only journal of a database into two, as a rotation would. Returns the path of the older one.
-fn rotate(database: &Path) -> std::path::PathBuf {
+fn rotate_journal(database: &Path) -> std::path::PathBuf {
     let only = newest_journal(database);
     let (bytes, _) = read_sparse(&only).unwrap();
     let scan = storage::journal::scan(&bytes);
@@ -42,35 +42,35 @@ fn rotate(database: &Path) -> std::path::PathBuf {
     only
 }
 
-fn flip_in_the_middle(journal: &Path) {
+fn flip_middle_bit(journal: &Path) {
     let mut bytes = std::fs::read(journal).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     std::fs::write(journal, bytes).unwrap();
 }
 
-fn rows(node: &Node) -> usize {
+fn row_count(node: &Node) -> usize {
     node.tables.scan(Table(1), b"").count()
 }
 
 #[test]
 fn rotated_journals_are_read_as_one() {
-    let dir = member();
-    rotate(&dir.path().join("wal"));
-    rotate(&dir.path().join("state"));
+    let dir = member_data_dir();
+    rotate_journal(&dir.path().join("wal"));
+    rotate_journal(&dir.path().join("state"));
     let node = Node::open(dir.path());
     assert_eq!(node.findings, []);
     assert_eq!(
         (node.recovered.last.index, node.recovered.applied),
         (Index(6), Index(6))
     );
-    assert_eq!(rows(&node), 6);
+    assert_eq!(row_count(&node), 6);
 }
 
 #[test]
-fn corrupt_older_log_journal_raises_suspicion_and_ends_log() {
-    let dir = member();
-    flip_in_the_middle(&rotate(&dir.path().join("wal")));
+fn corrupt_older_log_journal_makes_node_suspect_and_ends_log() {
+    let dir = member_data_dir();
+    flip_middle_bit(&rotate_journal(&dir.path().join("wal")));
     let mut node = Node::open(dir.path());
     assert!(node.recovered.suspicion.is_some(), "{:?}", node.findings);
     assert!(
@@ -88,8 +88,8 @@ fn corrupt_older_log_journal_raises_suspicion_and_ends_log() {
 
 #[test]
 fn state_with_corrupt_older_journal_is_quarantined_and_rebuilt() {
-    let dir = member();
-    flip_in_the_middle(&rotate(&dir.path().join("state")));
+    let dir = member_data_dir();
+    flip_middle_bit(&rotate_journal(&dir.path().join("state")));
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, None, "{:?}", node.findings);
     assert!(
@@ -101,16 +101,16 @@ fn state_with_corrupt_older_journal_is_quarantined_and_rebuilt() {
         (node.recovered.applied, node.recovered.last.index),
         (Index(0), Index(6))
     );
-    node.apply_to(6);
-    assert_eq!(rows(&node), 6);
+    node.apply_through_index(6);
+    assert_eq!(row_count(&node), 6);
 }
 
 #[test]
-fn state_of_other_history_is_quarantined_and_raises_suspicion() {
-    let dir = member();
+fn state_of_other_history_is_quarantined_and_makes_node_suspect() {
+    let dir = member_data_dir();
     let mut node = Node::open(dir.path());
     node.append(1, &[b"entry 7"]).unwrap();
-    let point = node.point(7);
+    let point = node.log_position(7);
     let other = LogBase {
         checksum: Checksum(point.checksum.0 ^ 1),
         ..point
@@ -126,13 +126,13 @@ fn state_of_other_history_is_quarantined_and_raises_suspicion() {
         (node.recovered.applied, node.recovered.last.index),
         (Index(0), Index(7))
     );
-    node.apply_to(7);
-    assert_eq!(rows(&node), 7, "nothing of the other history is left");
+    node.apply_through_index(7);
+    assert_eq!(row_count(&node), 7, "nothing of the other history is left");
 }
 
 #[test]
 fn state_with_corrupt_applied_position_is_quarantined_and_rebuilt() {
-    let dir = member();
+    let dir = member_data_dir();
     {
         let database = fjall::Database::builder(dir.path().join("state"))
             .journal_compression(fjall::CompressionType::None)
@@ -147,8 +147,8 @@ fn state_with_corrupt_applied_position_is_quarantined_and_rebuilt() {
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, None, "{:?}", node.findings);
     assert_eq!(node.recovered.applied, Index(0));
-    node.apply_to(6);
-    assert_eq!(rows(&node), 6);
+    node.apply_through_index(6);
+    assert_eq!(row_count(&node), 6);
 }
 
 /// Sequence numbers determine that a row in a table file is newer than its version in the journal. A sequence number
@@ -158,7 +158,7 @@ fn corrupt_sequence_number_does_not_revive_old_applied_position() {
     // Corrupt the first batch and one in the middle, raising each sequence number as far as the order between journals
     // allows.
     for batch in [0, 2] {
-        let dir = member();
+        let dir = member_data_dir();
         let journal = newest_journal(&dir.path().join("state"));
         let (mut bytes, length) = read_sparse(&journal).unwrap();
         let start = batch_offsets(&bytes)[batch];
@@ -167,8 +167,8 @@ fn corrupt_sequence_number_does_not_revive_old_applied_position() {
         for _ in 0..2 {
             let node = Node::open(dir.path());
             assert_eq!(
-                rows(&node) as u64,
-                node.tables.applied().id.index.0,
+                row_count(&node) as u64,
+                node.tables.applied_position().id.index.0,
                 "batch {batch}"
             );
             assert_eq!(
@@ -183,23 +183,25 @@ fn corrupt_sequence_number_does_not_revive_old_applied_position() {
 /// fjall trusts its manifests, and some corrupt ones abort the process in a way that cannot be caught.
 #[test]
 fn corrupt_manifest_is_detected_before_fjall_reads_it() {
-    let dir = member();
+    let dir = member_data_dir();
     for (database, is_suspect) in [("wal", true), ("state", false)] {
         for keyspace in ["0", "1"] {
-            let folder = Path::new(database).join("keyspaces").join(keyspace);
-            let current = std::fs::read(dir.path().join(&folder).join("current")).unwrap();
+            let directory = Path::new(database).join("keyspaces").join(keyspace);
+            let current = std::fs::read(dir.path().join(&directory).join("current")).unwrap();
             let newest = format!("v{}", current[0]);
             for file in ["current", &newest] {
-                let length = std::fs::read(dir.path().join(&folder).join(file)).unwrap().len();
+                let length = std::fs::read(dir.path().join(&directory).join(file))
+                    .unwrap()
+                    .len();
                 for byte in (0..length).step_by(7) {
                     let copy = temp_dir();
                     crate::support::copy_directory(dir.path(), copy.path());
-                    let path = copy.path().join(&folder).join(file);
+                    let path = copy.path().join(&directory).join(file);
                     let mut bytes = std::fs::read(&path).unwrap();
                     bytes[byte] ^= 1 << (byte % 8);
                     std::fs::write(&path, bytes).unwrap();
                     let opened = open(copy.path()).unwrap();
-                    let place = format!("{}/{file}, byte {byte}", folder.display());
+                    let place = format!("{}/{file}, byte {byte}", directory.display());
                     assert_eq!(opened.recovered.suspicion.is_some(), is_suspect, "{place}");
                     let moved = |finding: &Finding| {
                         matches!(finding, Finding::LogMoved { .. } | Finding::StateMoved { .. })

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::support::{Node, init_data_dir, members, temp_dir};
-use raft::{Index, LogBase, NodeId, Persist, Space, Term};
-use storage::{Completion, ReadError, Table, Volume};
+use raft::{DiskSpaceLevel, Index, LogBase, NodeId, Persist, Term};
+use storage::{ReadError, Table, Volume, WriterEvent};
 
 #[test]
 fn completed_writes_survive_restart() {
@@ -17,9 +17,9 @@ fn completed_writes_survive_restart() {
     node.append(1, &[b"a", b"b"]).unwrap();
     node.vote(2, 1).unwrap();
     node.append(2, &[b"c"]).unwrap();
-    node.apply_to(3);
+    node.apply_through_index(3);
     node.tables.sync().unwrap();
-    node.apply_to(4);
+    node.apply_through_index(4);
     node.close();
 
     let node = Node::open(dir.path());
@@ -40,7 +40,7 @@ fn completed_writes_survive_restart() {
         "what was only gathered is applied again"
     );
     assert_eq!(node.recovered.suspicion, None);
-    node.apply_to(4);
+    node.apply_through_index(4);
     assert_eq!(node.tables.scan(Table(1), b"").count(), 4);
 }
 
@@ -50,7 +50,7 @@ fn truncated_entries_are_permanently_replaced() {
     init_data_dir(dir.path(), &[1, 2, 3]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"a", b"b", b"c", b"d"]).unwrap();
-    let truncate_from = Some(node.truncation(3));
+    let truncate_from = Some(node.prepare_truncation(3));
     let entries = node.next_entries(2, &[b"B"]);
     let hard_state = Some(raft::HardState {
         term: Term(2),
@@ -89,15 +89,15 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
         matches!(read(6, 9, usize::MAX), Err(ReadError::Gone { .. })),
         "not there yet"
     );
-    node.apply_to(3);
-    let compact_to = Some(node.point(3));
+    node.apply_through_index(3);
+    let compact_to = Some(node.log_position(3));
     node.persist(Persist {
         compact_to,
         ..Persist::default()
     })
     .unwrap();
     assert_eq!(
-        node.tables.durable().id.index,
+        node.tables.durable_position().id.index,
         Index(3),
         "the rows are durable before the log is cut"
     );
@@ -115,7 +115,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
     );
     node.close();
     let node = Node::open(dir.path());
-    assert_eq!(node.reader.first(), Index(4));
+    assert_eq!(node.reader.first_index(), Index(4));
     assert_eq!(node.recovered.terms, vec![(Index(4), Term(1))]);
     assert_eq!(node.recovered.configurations, vec![(Index(1), members(&[1]))]);
 }
@@ -133,7 +133,7 @@ fn queued_persists_share_sync_and_complete_in_order() {
         }
         Ok(())
     });
-    let mut node = Node::open_with(dir.path(), faults);
+    let mut node = Node::open_with_faults(dir.path(), faults);
     let mut submitted = Vec::new();
     let mut before_last = node.last;
     for n in 0..50u8 {
@@ -158,7 +158,7 @@ fn queued_persists_share_sync_and_complete_in_order() {
     let mut completed = Vec::new();
     while completed.last() != submitted.last() {
         let completion = node.completions.recv_timeout(Duration::from_secs(30)).unwrap();
-        if let Completion::Persisted { token, .. } = completion {
+        if let WriterEvent::Persisted { token, .. } = completion {
             completed.push(token);
         }
     }
@@ -178,8 +178,8 @@ fn log_is_never_compacted_beyond_durable_rows() {
     init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
     node.append(1, &[b"a", b"b"]).unwrap();
-    node.apply_to(2);
-    let compact_to = Some(node.point(3));
+    node.apply_through_index(2);
+    let compact_to = Some(node.log_position(3));
     let error = node
         .persist(Persist {
             compact_to,
@@ -213,7 +213,7 @@ fn space_is_reported_at_startup_and_on_change() {
             .unwrap(),
     );
     let space = |node: &Node| loop {
-        if let Completion::Space(space) = node
+        if let WriterEvent::Space(space) = node
             .completions
             .recv_timeout(crate::support::WAIT_TIMEOUT)
             .unwrap()
@@ -221,8 +221,12 @@ fn space_is_reported_at_startup_and_on_change() {
             break space;
         }
     };
-    assert_eq!(space(&node), Space::Low);
-    for (bytes, expected) in [(100, Space::Critical), (900, Space::Low), (2_000, Space::Ample)] {
+    assert_eq!(space(&node), DiskSpaceLevel::Low);
+    for (bytes, expected) in [
+        (100, DiskSpaceLevel::Critical),
+        (900, DiskSpaceLevel::Low),
+        (2_000, DiskSpaceLevel::Ample),
+    ] {
         free.store(bytes, Ordering::SeqCst);
         // The free space is measured before each append. The core decides which entries to accept.
         let entries = node.next_entries(1, &[b"x"]);
@@ -255,12 +259,12 @@ fn row_batch_is_atomic_and_last_operation_wins() {
         checksum: node.last.checksum,
     };
     batch.commit(point).unwrap();
-    assert_eq!(node.tables.applied(), point);
+    assert_eq!(node.tables.applied_position(), point);
     assert_eq!(node.tables.get(Table(3), b"k").unwrap().unwrap(), "last");
     let rows: Vec<_> = node.tables.scan(Table(3), b"").map(Result::unwrap).collect();
     assert_eq!(rows, [("k".into(), "last".into())]);
     assert_eq!(view.get(Table(3), b"k").unwrap(), None, "a view does not move");
-    assert_eq!(view.applied(), LogBase::default());
+    assert_eq!(view.applied_position(), LogBase::default());
 }
 
 /// Writes 300 MiB of entries to a log that retains 16 MiB. The disk usage must stay bounded.
@@ -289,7 +293,7 @@ fn log_compaction_frees_disk_space() {
         }
     }
     node.close();
-    let bytes = crate::support::allocated(&dir.path().join("wal"));
+    let bytes = crate::support::allocated_bytes(&dir.path().join("wal"));
     // Allows for 16 MiB of live entries, two journals of 64 MiB, memtables being flushed, and tables waiting to be
     // dropped.
     assert!(bytes < 240 << 20, "{} MiB", bytes >> 20);

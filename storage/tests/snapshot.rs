@@ -6,26 +6,26 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use raft::{
-    Body, Boot, ChunkWrite, HardState, Heartbeat, Incarnation, Index, Message, NodeId, Persist, Sender,
-    SnapshotMeta, SnapshotReply, Space, Term,
+    Body, Boot, ChunkWrite, DiskSpaceLevel, HardState, Heartbeat, Incarnation, Index, Message, NodeId,
+    Persist, Sender, SnapshotMeta, SnapshotReply, Term,
 };
 use storage::fault::{FailPoint, Faults};
 use storage::snapshot::SnapshotStream;
-use storage::{Completion, SnapshotFile, StorageError, Table};
+use storage::{SnapshotFile, StorageError, Table, WriterEvent};
 
 use crate::support::{Node, copy_directory, init_data_dir, members, open, temp_dir};
 
 const ROWS: u64 = 20;
 
 /// A node with 20 applied entries and a snapshot of them.
-fn source() -> (tempfile::TempDir, Node, SnapshotMeta) {
+fn node_with_snapshot() -> (tempfile::TempDir, Node, SnapshotMeta) {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2]);
     let mut node = Node::open(dir.path());
     for n in 2..=ROWS {
         node.append(1, &[format!("row {n}").as_bytes()]).unwrap();
     }
-    node.apply_to(ROWS);
+    node.apply_through_index(ROWS);
     let meta = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]))
@@ -60,23 +60,23 @@ fn rows(node: &Node) -> Vec<Bytes> {
 
 /// A follower with a different history: some applied entries, more unapplied ones (up to `last`), and rows that are not
 /// in the snapshot.
-fn follower(dir: &Path, last: u64) {
+fn init_diverged_follower(dir: &Path, last: u64) {
     init_data_dir(dir, &[1, 2]);
     let mut node = Node::open(dir);
     node.append(1, &[b"row 2", b"row 3"]).unwrap();
     for _ in 4..=last {
         node.append(1, &[b"theirs"]).unwrap();
     }
-    node.apply_to(3);
+    node.apply_through_index(3);
     let mut batch = node.tables.batch();
     batch.put(Table(9), b"only here", "x");
-    let point = node.point(4);
+    let point = node.log_position(4);
     batch.commit(point).unwrap();
     node.tables.sync().unwrap();
     node.close();
 }
 
-fn receive(node: &mut Node, pieces: &[ChunkWrite]) -> Result<(), String> {
+fn receive_chunks(node: &mut Node, pieces: &[ChunkWrite]) -> Result<(), String> {
     for piece in pieces {
         node.persist(Persist {
             chunk: Some(piece.clone()),
@@ -86,7 +86,7 @@ fn receive(node: &mut Node, pieces: &[ChunkWrite]) -> Result<(), String> {
     Ok(())
 }
 
-fn reset(node: &mut Node, meta: &SnapshotMeta) -> Result<(), String> {
+fn reset_log_to_snapshot(node: &mut Node, meta: &SnapshotMeta) -> Result<(), String> {
     node.last = raft::LogBase {
         id: meta.last,
         checksum: meta.checksum,
@@ -106,16 +106,16 @@ fn reset(node: &mut Node, meta: &SnapshotMeta) -> Result<(), String> {
 
 #[test]
 fn snapshot_is_transferred_in_chunks_and_replaces_log_and_rows() {
-    let (_dir, source, meta) = source();
+    let (_dir, source, meta) = node_with_snapshot();
     let dir = temp_dir();
-    follower(dir.path(), 5);
+    init_diverged_follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
     let mut pieces = read_chunks(&source, &meta, 100);
     // Duplicate chunks have no effect.
     pieces.insert(2, pieces[1].clone());
-    receive(&mut node, &pieces).unwrap();
+    receive_chunks(&mut node, &pieces).unwrap();
     assert_eq!(node.snapshots.latest().as_ref(), Some(&meta));
-    reset(&mut node, &meta).unwrap();
+    reset_log_to_snapshot(&mut node, &meta).unwrap();
     let file = node.snapshots.file(&meta).unwrap();
     assert_eq!(node.tables.install(&file).unwrap().id.index, Index(ROWS));
     assert_eq!(rows(&node), rows(&source));
@@ -142,13 +142,13 @@ fn install_is_finished_or_restarted_after_crash_at_any_step() {
 /// snapshot file.
 #[test]
 fn install_started_by_earlier_version_is_finished() {
-    let (_dir, source, meta) = source();
+    let (_dir, source, meta) = node_with_snapshot();
     let dir = temp_dir();
-    follower(dir.path(), 5);
+    init_diverged_follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
-    receive(&mut node, &read_chunks(&source, &meta, 300)).unwrap();
-    reset(&mut node, &meta).unwrap();
-    let point = node.snapshots.file(&meta).unwrap().point();
+    receive_chunks(&mut node, &read_chunks(&source, &meta, 300)).unwrap();
+    reset_log_to_snapshot(&mut node, &meta).unwrap();
+    let point = node.snapshots.file(&meta).unwrap().log_position();
     node.tables.begin_install_journaled(point).unwrap();
     node.close();
     for is_finished in [false, true] {
@@ -162,14 +162,14 @@ fn install_started_by_earlier_version_is_finished() {
 
 /// The recorded fsync position is beyond the snapshot, so it must be lowered to the snapshot first.
 #[test]
-fn install_discarding_entries_up_to_mark_raises_no_suspicion() {
+fn install_discarding_synced_entries_is_not_data_loss() {
     install_with_crashes(ROWS + 10);
 }
 
 fn install_with_crashes(last: u64) {
-    let (_dir, source, meta) = source();
+    let (_dir, source, meta) = node_with_snapshot();
     let (dir, album) = (temp_dir(), temp_dir());
-    follower(dir.path(), last);
+    init_diverged_follower(dir.path(), last);
     let (from, to) = (dir.path().to_owned(), album.path().to_owned());
     let images: Arc<Mutex<Vec<(FailPoint, bool)>>> = Arc::default();
     let reset_acknowledged = Arc::new(Mutex::new(false));
@@ -180,9 +180,9 @@ fn install_with_crashes(last: u64) {
         images.push((point, *acknowledged.lock().unwrap()));
         Ok(())
     });
-    let mut node = Node::open_with(dir.path(), faults);
-    receive(&mut node, &read_chunks(&source, &meta, 300)).unwrap();
-    reset(&mut node, &meta).unwrap();
+    let mut node = Node::open_with_faults(dir.path(), faults);
+    receive_chunks(&mut node, &read_chunks(&source, &meta, 300)).unwrap();
+    reset_log_to_snapshot(&mut node, &meta).unwrap();
     *reset_acknowledged.lock().unwrap() = true;
     let file = node.snapshots.file(&meta).unwrap();
     node.tables.install(&file).unwrap();
@@ -224,13 +224,13 @@ fn install_with_crashes(last: u64) {
 }
 
 #[test]
-fn state_behind_log_without_snapshot_raises_suspicion() {
-    let (dir, node, meta) = source();
+fn state_behind_log_without_snapshot_makes_node_suspect() {
+    let (dir, node, meta) = node_with_snapshot();
     node.tables.sync().unwrap();
     node.close();
     let mut node = Node::open(dir.path());
     node.tables.sync().unwrap();
-    let compact_to = Some(node.point(ROWS));
+    let compact_to = Some(node.log_position(ROWS));
     node.persist(Persist {
         compact_to,
         ..Persist::default()
@@ -257,7 +257,7 @@ fn state_behind_log_without_snapshot_raises_suspicion() {
 
 #[test]
 fn every_snapshot_bit_flip_is_detected() {
-    let (_dir, node, meta) = source();
+    let (_dir, node, meta) = node_with_snapshot();
     let bytes = node
         .snapshots
         .read_chunk(&meta, 0, usize::MAX)
@@ -286,9 +286,9 @@ fn every_snapshot_bit_flip_is_detected() {
 
 #[test]
 fn corrupt_snapshot_is_not_sent_and_torn_chunk_is_not_installed() {
-    let (dir, node, meta) = source();
-    let folder = dir.path().join("snapshots");
-    let path = std::fs::read_dir(&folder)
+    let (dir, node, meta) = node_with_snapshot();
+    let directory = dir.path().join("snapshots");
+    let path = std::fs::read_dir(&directory)
         .unwrap()
         .next()
         .unwrap()
@@ -311,11 +311,11 @@ fn corrupt_snapshot_is_not_sent_and_torn_chunk_is_not_installed() {
     assert_eq!(again, meta);
     assert!(node.snapshots.read_chunk(&meta, 0, 100).unwrap().is_some());
     node.close();
-    std::fs::write(folder.join("receiving.tmp"), b"half").unwrap();
+    std::fs::write(directory.join("receiving.tmp"), b"half").unwrap();
     std::fs::write(&path, &bytes[..10]).unwrap();
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.snapshot, None);
-    assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0);
     assert_eq!(opened.findings.len(), 1, "{:?}", opened.findings);
 }
 
@@ -323,9 +323,9 @@ fn corrupt_snapshot_is_not_sent_and_torn_chunk_is_not_installed() {
 /// neither finalized nor acknowledged. The same snapshot is accepted when it is resent.
 #[test]
 fn corrupt_incoming_snapshot_is_rejected_and_retry_succeeds() {
-    let (_dir, source, meta) = source();
+    let (_dir, source, meta) = node_with_snapshot();
     let dir = temp_dir();
-    follower(dir.path(), 5);
+    init_diverged_follower(dir.path(), 5);
     let mut node = Node::open(dir.path());
     let pieces = read_chunks(&source, &meta, 100);
     let mut damaged = pieces.clone();
@@ -333,13 +333,13 @@ fn corrupt_incoming_snapshot_is_rejected_and_retry_succeeds() {
     data[50] ^= 1;
     damaged[1].data = Bytes::from(data);
     let (last, others) = damaged.split_last().unwrap();
-    receive(&mut node, others).unwrap();
+    receive_chunks(&mut node, others).unwrap();
     let sender = Sender {
         id: NodeId(2),
         incarnation: Incarnation(20),
         boot: Boot(1),
         suspicion: None,
-        space: Space::Ample,
+        space: DiskSpaceLevel::Ample,
     };
     let answer = |body| {
         let message = Message {
@@ -366,28 +366,28 @@ fn corrupt_incoming_snapshot_is_rejected_and_retry_succeeds() {
         then_send: vec![here, other.clone()],
         ..Persist::default()
     });
-    let refused = node.completed(|completion| match completion {
-        Completion::SnapshotRefused { meta, .. } => Some(meta),
+    let refused = node.wait_for_completion(|completion| match completion {
+        WriterEvent::SnapshotRefused { meta, .. } => Some(meta),
         _ => None,
     });
     assert_eq!(refused, meta);
-    let sent = node.completed(|completion| match completion {
-        Completion::Persisted { then_send, .. } => Some(then_send),
+    let sent = node.wait_for_completion(|completion| match completion {
+        WriterEvent::Persisted { then_send, .. } => Some(then_send),
         _ => None,
     });
     assert_eq!(sent, [other]);
     assert_eq!(node.snapshots.latest(), None);
     node.append(1, &[b"the log goes on"]).unwrap();
-    receive(&mut node, &pieces).unwrap();
+    receive_chunks(&mut node, &pieces).unwrap();
     assert_eq!(node.snapshots.latest(), Some(meta));
 }
 
 #[test]
 fn newer_snapshot_replaces_and_closes_older_one() {
-    let (dir, mut node, old) = source();
+    let (dir, mut node, old) = node_with_snapshot();
     node.snapshots.read_chunk(&old, 0, 50).unwrap().unwrap();
     node.append(1, &[b"one more"]).unwrap();
-    node.apply_to(ROWS + 1);
+    node.apply_through_index(ROWS + 1);
     let new = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]))
@@ -413,9 +413,9 @@ fn newer_snapshot_replaces_and_closes_older_one() {
 
 #[test]
 fn older_snapshot_left_by_crash_is_removed_at_startup() {
-    let (dir, mut node, old) = source();
-    let folder = dir.path().join("snapshots");
-    let old_path = std::fs::read_dir(&folder)
+    let (dir, mut node, old) = node_with_snapshot();
+    let directory = dir.path().join("snapshots");
+    let old_path = std::fs::read_dir(&directory)
         .unwrap()
         .next()
         .unwrap()
@@ -423,7 +423,7 @@ fn older_snapshot_left_by_crash_is_removed_at_startup() {
         .path();
     let bytes = std::fs::read(&old_path).unwrap();
     node.append(1, &[b"one more"]).unwrap();
-    node.apply_to(ROWS + 1);
+    node.apply_through_index(ROWS + 1);
     let new = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]))
@@ -433,5 +433,5 @@ fn older_snapshot_left_by_crash_is_removed_at_startup() {
     std::fs::write(&old_path, bytes).unwrap();
     let node = Node::open(dir.path());
     assert_eq!(node.snapshots.latest(), Some(new));
-    assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1);
+    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 1);
 }

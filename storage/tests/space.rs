@@ -7,11 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
-use raft::{ChunkWrite, HardState, NodeId, Persist, Space, Term};
+use raft::{ChunkWrite, DiskSpaceLevel, HardState, NodeId, Persist, Term};
 use storage::fault::{FailPoint, Faults};
-use storage::{Completion, DataDir, Options, SnapshotRejection, StorageError, Table, Volume};
+use storage::{DataDir, Options, SnapshotRejection, StorageError, Table, Volume, WriterEvent};
 
-use crate::support::{Node, allocated, incompressible_bytes, init_data_dir, members, temp_dir, wait_until};
+use crate::support::{
+    Node, allocated_bytes, incompressible_bytes, init_data_dir, members, temp_dir, wait_until,
+};
 
 const MIB: u64 = 1 << 20;
 
@@ -20,11 +22,11 @@ const ROW_BYTES: usize = 100_000;
 
 /// Simulates a volume of this size that contains only the data directory. The next space check panics if the size is
 /// exceeded.
-fn volume(folder: &Path, total_bytes: u64) -> Options {
-    let folder: PathBuf = folder.to_owned();
+fn simulated_volume_options(dir: &Path, total_bytes: u64) -> Options {
+    let dir: PathBuf = dir.to_owned();
     Options {
         space_probe: Some(Arc::new(move || {
-            let used_bytes = allocated(&folder);
+            let used_bytes = allocated_bytes(&dir);
             assert!(
                 used_bytes < total_bytes,
                 "{used_bytes} of {total_bytes} bytes are used"
@@ -38,9 +40,9 @@ fn volume(folder: &Path, total_bytes: u64) -> Options {
     }
 }
 
-fn start(folder: &Path, total_bytes: u64) -> Node {
-    let options = volume(folder, total_bytes);
-    Node::start(DataDir::open(folder).unwrap().start(options).unwrap())
+fn start(dir: &Path, total_bytes: u64) -> Node {
+    let options = simulated_volume_options(dir, total_bytes);
+    Node::start(DataDir::open(dir).unwrap().start(options).unwrap())
 }
 
 /// Applies a change to a row as a command in the log.
@@ -55,15 +57,15 @@ fn apply(node: &mut Node, number: u64, value: Option<Bytes>) {
 }
 
 /// Waits for the next report of the space level while the writer is idle.
-fn next_space(node: &Node) -> Space {
-    node.completed(|completion| match completion {
-        Completion::Space(space) => Some(space),
+fn next_space_report(node: &Node) -> DiskSpaceLevel {
+    node.wait_for_completion(|completion| match completion {
+        WriterEvent::Space(space) => Some(space),
         _ => None,
     })
 }
 
-fn unfinished(folder: &Path) -> Vec<PathBuf> {
-    let listing = std::fs::read_dir(folder.join("snapshots")).unwrap();
+fn unfinished_files(dir: &Path) -> Vec<PathBuf> {
+    let listing = std::fs::read_dir(dir.join("snapshots")).unwrap();
     let paths = listing.map(|entry| entry.unwrap().path());
     paths
         .filter(|path| path.extension().is_some_and(|extension| extension == "tmp"))
@@ -88,11 +90,11 @@ fn assert_vote_is_written(node: &mut Node) {
 
 /// Repeatedly fills the volume with rows until space is low, and deletes them. Each time, writes are accepted again,
 /// and the volume never becomes full.
-fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
-    init_data_dir(folder, &[1]);
+fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
+    init_data_dir(dir, &[1]);
     for _ in 0..rounds {
-        let mut node = start(folder, total_bytes);
-        next_space(&node);
+        let mut node = start(dir, total_bytes);
+        next_space_report(&node);
         wait_for_free_space(&node);
         let mut rows = 0;
         while node.has_enough_space() {
@@ -111,14 +113,14 @@ fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
 /// An idle node checks the volume every two seconds and reports changes.
 fn wait_for_free_space(node: &Node) {
     while !node.has_enough_space() {
-        next_space(node);
+        next_space_report(node);
     }
 }
 
 #[test]
 fn deleted_rows_free_space_on_small_volume() {
     let dir = temp_dir();
-    fill_and_empty(&dir.path().join("node"), 300 * MIB, 2);
+    fill_and_empty_volume(&dir.path().join("node"), 300 * MIB, 2);
 }
 
 #[test]
@@ -131,9 +133,9 @@ fn runs_of_large_row_do_not_accumulate() {
     for run in 0..RUNS {
         apply(&mut node, 0, Some(vec![run as u8; 8 << 20].into()));
         node.tables.sync().unwrap();
-        assert!(allocated(&state) < 170 * MIB, "run {run}");
+        assert!(allocated_bytes(&state) < 170 * MIB, "run {run}");
     }
-    wait_until("the runs are merged", || allocated(&state) < 32 * MIB);
+    wait_until("the runs are merged", || allocated_bytes(&state) < 32 * MIB);
     let row = node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap();
     assert_eq!(row.unwrap()[0], RUNS as u8 - 1);
     node.close();
@@ -147,9 +149,9 @@ fn deleted_rows_free_space_on_large_volume() {
     let state = dir.path().join("state");
     (0..400).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
     node.tables.sync().unwrap();
-    assert!(allocated(&state) > 38 * MIB);
+    assert!(allocated_bytes(&state) > 38 * MIB);
     (1..400).for_each(|row| apply(&mut node, row, None));
-    wait_until("the space is back", || allocated(&state) < 2 * MIB);
+    wait_until("the space is back", || allocated_bytes(&state) < 2 * MIB);
     assert!(node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap().is_some());
     node.close();
 }
@@ -166,11 +168,11 @@ fn run_that_fills_volume_is_removed_and_retried() {
             false => Ok(()),
         }
     });
-    let mut node = Node::open_with(dir.path(), faults);
+    let mut node = Node::open_with_faults(dir.path(), faults);
     (0..20).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
     assert!(matches!(node.tables.sync(), Err(StorageError::NoRoom(_))));
     wait_until("the unfinished table is gone", || {
-        allocated(&dir.path().join("state")) < MIB
+        allocated_bytes(&dir.path().join("state")) < MIB
     });
     apply(&mut node, 20, Some(incompressible_bytes(20, 10)));
     assert_eq!(node.tables.scan(Table(6), &[]).count(), 21);
@@ -194,7 +196,7 @@ fn snapshot_without_space_is_neither_created_nor_received() {
         .create_from_view(&source.tables.view(), &members(&[1, 2]))
         .unwrap();
     source.close();
-    let used = allocated(dir.path());
+    let used = allocated_bytes(dir.path());
     // The newest snapshot is at a different position than the tables, and deleting it would not free enough space.
     let mut node = start(dir.path(), used + 20 * MIB);
     apply(&mut node, 0, None);
@@ -205,15 +207,15 @@ fn snapshot_without_space_is_neither_created_nor_received() {
         data: vec![0; 1 << 20].into(),
         last: false,
     };
-    let mut small = start(other.path(), allocated(other.path()) + 40 * MIB);
+    let mut small = start(other.path(), allocated_bytes(other.path()) + 40 * MIB);
     for offset in [0, 1 << 20] {
         small.submit(Persist {
             chunk: Some(chunk(offset)),
             ..Persist::default()
         });
-        let refused = small.completed(|completion| match completion {
-            Completion::SnapshotRefused { reason, .. } => Some(reason),
-            Completion::Failed(error) => panic!("the node has failed: {error}"),
+        let refused = small.wait_for_completion(|completion| match completion {
+            WriterEvent::SnapshotRefused { reason, .. } => Some(reason),
+            WriterEvent::Failed(error) => panic!("the node has failed: {error}"),
             _ => None,
         });
         assert_eq!(
@@ -222,13 +224,13 @@ fn snapshot_without_space_is_neither_created_nor_received() {
             "{refused}"
         );
     }
-    assert_eq!(unfinished(other.path()), Vec::<PathBuf>::new());
+    assert_eq!(unfinished_files(other.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut small);
     let made = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]));
     assert!(matches!(made, Err(StorageError::NoRoom(_))), "{made:?}");
-    assert_eq!(unfinished(dir.path()), Vec::<PathBuf>::new());
+    assert_eq!(unfinished_files(dir.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut node);
 }
 
@@ -238,18 +240,18 @@ fn snapshot_without_space_is_neither_created_nor_received() {
 fn removed_data_directory_is_detected() {
     for replaced in [false, true] {
         let dir = temp_dir();
-        let folder = dir.path().join("node");
-        init_data_dir(&folder, &[1]);
-        let node = Node::open(&folder);
+        let directory = dir.path().join("node");
+        init_data_dir(&directory, &[1]);
+        let node = Node::open(&directory);
         // The node keeps writing, so this may take several attempts.
-        while std::fs::remove_dir_all(&folder)
+        while std::fs::remove_dir_all(&directory)
             .is_err_and(|error| error.kind() == ErrorKind::DirectoryNotEmpty)
         {}
         if replaced {
-            init_data_dir(&folder, &[1]);
+            init_data_dir(&directory, &[1]);
         }
-        let error = node.completed(|completion| match completion {
-            Completion::Failed(error) => Some(error),
+        let error = node.wait_for_completion(|completion| match completion {
+            WriterEvent::Failed(error) => Some(error),
             _ => None,
         });
         assert!(matches!(*error, StorageError::FolderGone { .. }), "{error}");
@@ -257,8 +259,8 @@ fn removed_data_directory_is_detected() {
 }
 
 /// Stores rows on a volume that other programs then fill. Returns the node and the free bytes that the volume reports.
-fn rows_without_space_for_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
-    init_data_dir(folder, &[1]);
+fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
+    init_data_dir(dir, &[1]);
     let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
     let reported = Arc::clone(&free_bytes);
     let options = Options {
@@ -270,7 +272,7 @@ fn rows_without_space_for_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU6
         })),
         ..Options::default()
     };
-    let mut node = Node::start(DataDir::open(folder).unwrap().start(options).unwrap());
+    let mut node = Node::start(DataDir::open(dir).unwrap().start(options).unwrap());
     for row in 0..rows {
         apply(&mut node, row, Some(vec![row as u8; ROW_BYTES].into()));
     }
@@ -278,7 +280,7 @@ fn rows_without_space_for_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU6
     // The reserve is 10 MiB. A run must leave a quarter of it, and a merge half of it.
     free_bytes.store(8 * MIB, Ordering::SeqCst);
     while node.has_enough_space() {
-        next_space(&node);
+        next_space_report(&node);
     }
     (node, free_bytes)
 }
@@ -296,12 +298,12 @@ fn delete_until_rejected(node: &mut Node) -> u64 {
     panic!("more runs than a manifest can list");
 }
 
-fn assert_stored(node: Node, folder: &Path, rows: u64) {
+fn assert_rows_stored(node: Node, dir: &Path, rows: u64) {
     wait_until("all rows are stored", || node.tables.sync().is_ok());
-    let applied = node.tables.applied();
+    let applied = node.tables.applied_position();
     node.close();
-    let node = Node::open(folder);
-    assert_eq!(node.tables.applied(), applied);
+    let node = Node::open(dir);
+    assert_eq!(node.tables.applied_position(), applied);
     assert_eq!(node.tables.scan(Table(6), b"").count() as u64, rows);
     node.close();
 }
@@ -312,7 +314,7 @@ fn runs_that_cannot_be_merged_wait_for_added_space() {
     let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 400);
     let deleted = delete_until_rejected(&mut node);
     free_bytes.store(10_000 * MIB, Ordering::SeqCst);
-    assert_stored(node, dir.path(), 400 - deleted);
+    assert_rows_stored(node, dir.path(), 400 - deleted);
 }
 
 #[test]
@@ -323,8 +325,8 @@ fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
         apply(&mut node, row, None);
     }
     let state = dir.path().join("state");
-    wait_until("the runs are merged", || allocated(&state) < 8 * MIB);
-    assert_stored(node, dir.path(), 10);
+    wait_until("the runs are merged", || allocated_bytes(&state) < 8 * MIB);
+    assert_rows_stored(node, dir.path(), 10);
 }
 
 #[test]
@@ -332,7 +334,7 @@ fn slow_deletions_are_stored_once_merge_fits() {
     let dir = temp_dir();
     let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 100);
     let state = dir.path().join("state");
-    let full = allocated(&state);
+    let full = allocated_bytes(&state);
     // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.
     let mut delete_slowly = |row| {
         apply(&mut node, row, None);
@@ -343,7 +345,7 @@ fn slow_deletions_are_stored_once_merge_fits() {
                 metrics.free_bytes.load(Ordering::Relaxed) == changed
             });
         }
-        node.tables.durable()
+        node.tables.durable_position()
     };
     // The first deletion may be stored before the node knows that it cannot merge.
     delete_slowly(0);
@@ -351,7 +353,7 @@ fn slow_deletions_are_stored_once_merge_fits() {
     for row in 3..90 {
         apply(&mut node, row, None);
     }
-    wait_until("the runs are merged", || allocated(&state) < full - 8 * MIB);
+    wait_until("the runs are merged", || allocated_bytes(&state) < full - 8 * MIB);
     assert_eq!(node.tables.scan(Table(6), b"").count(), 10);
     node.close();
 }

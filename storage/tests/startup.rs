@@ -9,8 +9,8 @@ use storage::recover::{accept_loss, inspect, is_data_intact, unquarantine};
 use storage::{DataDir, Finding, OpenError, Options, Table};
 
 use crate::support::{
-    CLUSTER, INCARNATION, NODE, Node, content, copy_directory, incompressible_bytes, init_data_dir, members,
-    open, options, temp_dir, wait_until,
+    CLUSTER, INCARNATION, NODE, Node, copy_directory, incompressible_bytes, init_data_dir, members, open,
+    options, read_without_trailing_zeros, temp_dir, wait_until,
 };
 
 const SINGLE_NODE: &[u64] = &[1];
@@ -21,7 +21,7 @@ const ROWS: u64 = 400;
 
 /// A stopped node whose state has all entries in a table. With `is_cut`, the log is compacted and cannot rebuild that
 /// state.
-fn sample(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
+fn sample_data_dir(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), ids);
     let mut node = Node::open(dir.path());
@@ -31,10 +31,10 @@ fn sample(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
         &payloads.iter().map(|payload| &payload[..]).collect::<Vec<_>>(),
     )
     .unwrap();
-    node.apply_to(ROWS + 1);
+    node.apply_through_index(ROWS + 1);
     node.tables.sync().unwrap();
     if is_cut {
-        let compact_to = Some(node.point(ROWS));
+        let compact_to = Some(node.log_position(ROWS));
         node.persist(Persist {
             compact_to,
             ..Persist::default()
@@ -45,17 +45,26 @@ fn sample(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
     dir
 }
 
-fn copy_of(sample: &Path) -> tempfile::TempDir {
+fn copy_to_temp_dir(sample: &Path) -> tempfile::TempDir {
     let copy = temp_dir();
     copy_directory(sample, copy.path());
     copy
 }
 
 /// All files and directories below `dir`.
-fn walk(dir: &Path) -> Vec<PathBuf> {
+fn list_recursively(dir: &Path) -> Vec<PathBuf> {
     let paths = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
-    let with_content =
-        |path: PathBuf| [if path.is_dir() { walk(&path) } else { Vec::new() }, vec![path]].concat();
+    let with_content = |path: PathBuf| {
+        [
+            if path.is_dir() {
+                list_recursively(&path)
+            } else {
+                Vec::new()
+            },
+            vec![path],
+        ]
+        .concat()
+    };
     paths.flat_map(with_content).collect()
 }
 
@@ -65,19 +74,21 @@ fn is_table(path: &Path) -> bool {
 
 fn table_contents(dir: &Path) -> BTreeSet<Vec<u8>> {
     let is_ours = |path: &PathBuf| is_table(path) && !path.parent().unwrap().ends_with("0/tables");
-    walk(dir)
+    list_recursively(dir)
         .into_iter()
         .filter(is_ours)
-        .map(|path| content(&path))
+        .map(|path| read_without_trailing_zeros(&path))
         .collect()
 }
 
 fn largest_table(database: &Path) -> PathBuf {
-    let tables = walk(database).into_iter().filter(|path| is_table(path));
+    let tables = list_recursively(database)
+        .into_iter()
+        .filter(|path| is_table(path));
     tables.max_by_key(|path| path.metadata().unwrap().len()).unwrap()
 }
 
-fn flip_middle(path: &Path) {
+fn flip_middle_bit(path: &Path) {
     let mut bytes = std::fs::read(path).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 4;
@@ -91,9 +102,15 @@ fn readable_rows(tables: &storage::Tables) -> u64 {
 #[test]
 fn no_table_is_deleted_whichever_file_is_missing() {
     for ids in [SINGLE_NODE, THREE_NODES] {
-        let sample = sample(ids, true);
-        for file in walk(sample.path()).into_iter().filter(|path| path.is_file()) {
-            let (copy, name) = (copy_of(sample.path()), file.strip_prefix(sample.path()).unwrap());
+        let sample = sample_data_dir(ids, true);
+        for file in list_recursively(sample.path())
+            .into_iter()
+            .filter(|path| path.is_file())
+        {
+            let (copy, name) = (
+                copy_to_temp_dir(sample.path()),
+                file.strip_prefix(sample.path()).unwrap(),
+            );
             std::fs::remove_file(copy.path().join(name)).unwrap();
             let before = table_contents(copy.path());
             match open(copy.path()) {
@@ -110,7 +127,7 @@ fn no_table_is_deleted_whichever_file_is_missing() {
 
 #[test]
 fn single_node_starts_once_missing_file_is_restored() {
-    let dir = sample(SINGLE_NODE, true);
+    let dir = sample_data_dir(SINGLE_NODE, true);
     for name in [
         "state/keyspaces/1/current",
         "wal/keyspaces/0/current",
@@ -135,12 +152,12 @@ fn single_node_starts_once_missing_file_is_restored() {
 /// Uses a symlink to itself, which no user can open. File permissions cannot achieve that in a test.
 #[test]
 fn unreadable_file_aborts_startup_without_changes() {
-    let dir = sample(THREE_NODES, true);
+    let dir = sample_data_dir(THREE_NODES, true);
     let kept = temp_dir();
     let is_read = |path: &PathBuf| {
         !path.ends_with("ballast") && !path.file_name().unwrap().to_string_lossy().starts_with('v')
     };
-    for path in walk(dir.path()).into_iter().filter(is_read) {
+    for path in list_recursively(dir.path()).into_iter().filter(is_read) {
         std::fs::rename(&path, kept.path().join("it")).unwrap();
         std::os::unix::fs::symlink(&path, &path).unwrap();
         let error = open(dir.path()).err().unwrap_or_else(|| panic!("{path:?}"));
@@ -155,15 +172,15 @@ fn unreadable_file_aborts_startup_without_changes() {
 
 #[test]
 fn stray_files_are_kept_and_do_not_block_startup() {
-    let dir = sample(THREE_NODES, true);
-    let folders: Vec<PathBuf> = walk(dir.path())
+    let dir = sample_data_dir(THREE_NODES, true);
+    let dirs: Vec<PathBuf> = list_recursively(dir.path())
         .into_iter()
         .filter(|path| path.is_dir())
         .collect();
     let names = [".nfs0001", "notes.txt", "version.bak", "old.jnl"];
-    for path in folders
+    for path in dirs
         .iter()
-        .flat_map(|folder| names.map(|name| folder.join(name)))
+        .flat_map(|directory| names.map(|name| directory.join(name)))
     {
         std::fs::write(path, "stray").unwrap();
     }
@@ -172,15 +189,15 @@ fn stray_files_are_kept_and_do_not_block_startup() {
         (opened.recovered.suspicion, readable_rows(&opened.tables)),
         (None, ROWS + 1)
     );
-    let kept = walk(dir.path())
+    let kept = list_recursively(dir.path())
         .into_iter()
-        .filter(|path| path.is_file() && content(path) == b"stray");
-    assert_eq!(kept.count(), folders.len() * names.len());
+        .filter(|path| path.is_file() && read_without_trailing_zeros(path) == b"stray");
+    assert_eq!(kept.count(), dirs.len() * names.len());
 }
 
 #[test]
 fn total_loss_is_predicted_and_leaves_empty_log() {
-    let dir = sample(SINGLE_NODE, true);
+    let dir = sample_data_dir(SINGLE_NODE, true);
     std::fs::remove_file(largest_table(&dir.path().join("state"))).unwrap();
     assert!(
         inspect(dir.path())
@@ -194,8 +211,8 @@ fn total_loss_is_predicted_and_leaves_empty_log() {
 
 #[test]
 fn complete_log_rebuilds_state_with_bit_flip() {
-    let dir = sample(SINGLE_NODE, false);
-    flip_middle(&largest_table(&dir.path().join("state")));
+    let dir = sample_data_dir(SINGLE_NODE, false);
+    flip_middle_bit(&largest_table(&dir.path().join("state")));
     assert_eq!(inspect(dir.path()).unwrap().damage.len(), 1);
     let opened = open(dir.path()).unwrap();
     assert!(
@@ -212,9 +229,9 @@ fn complete_log_rebuilds_state_with_bit_flip() {
 
 #[test]
 fn running_member_detects_bit_flip_and_repair_keeps_files() {
-    let dir = sample(THREE_NODES, true);
+    let dir = sample_data_dir(THREE_NODES, true);
     let table = largest_table(&dir.path().join("state"));
-    flip_middle(&table);
+    flip_middle_bit(&table);
     let node = Node::open(dir.path());
     assert_eq!(
         node.recovered.suspicion, None,
@@ -223,7 +240,7 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
     wait_until("the damage is found", || {
         node.tables.verifier().is_state_damaged()
     });
-    assert!(node.tables.verifier().verdict().state[0].contains(table.to_str().unwrap()));
+    assert!(node.tables.verifier().latest_report().state[0].contains(table.to_str().unwrap()));
     node.close();
     let repair = Options {
         repairs_state: true,
@@ -259,15 +276,15 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
 
 #[test]
 fn log_of_earlier_incarnation_is_restored_with_advice() {
-    let (former, dir) = (sample(SINGLE_NODE, false), temp_dir());
-    let mut folder = DataDir::open(dir.path()).unwrap();
+    let (former, dir) = (sample_data_dir(SINGLE_NODE, false), temp_dir());
+    let mut directory = DataDir::open(dir.path()).unwrap();
     let (incarnation, mut anew) = (raft::Incarnation(INCARNATION.0 + 1), members(SINGLE_NODE));
     anew.members
         .values_mut()
         .for_each(|member| member.incarnation = incarnation);
-    folder.begin(NODE, incarnation, Some(CLUSTER)).unwrap();
-    folder.finish(CLUSTER, Some(&anew)).unwrap();
-    drop(folder);
+    directory.begin_init(NODE, incarnation, Some(CLUSTER)).unwrap();
+    directory.finish_init(CLUSTER, Some(&anew)).unwrap();
+    drop(directory);
     std::fs::create_dir_all(dir.path().join("aside")).unwrap();
     for (name, aside) in [("wal", "aside/000001-wal"), ("state", "aside/000002-state")] {
         std::fs::rename(former.path().join(name), dir.path().join(aside)).unwrap();
@@ -281,8 +298,8 @@ fn log_of_earlier_incarnation_is_restored_with_advice() {
 
 #[test]
 fn single_node_runs_with_bit_flip_and_can_discard_only_that_block() {
-    let dir = sample(SINGLE_NODE, true);
-    flip_middle(&largest_table(&dir.path().join("state")));
+    let dir = sample_data_dir(SINGLE_NODE, true);
+    flip_middle_bit(&largest_table(&dir.path().join("state")));
     let readable = readable_rows(&open(dir.path()).unwrap().tables);
     assert!((1..ROWS).contains(&readable));
     assert!(!is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
@@ -330,13 +347,13 @@ fn corrupt_log_table_below_applied_position_loses_nothing() {
     let mut node = Node::open(dir.path());
     // Enough for a second journal, so that the first entries are only in tables.
     (0..90).for_each(|entry| node.append(1, &[&incompressible_bytes(entry, 1 << 20)]).unwrap());
-    node.apply_to(88);
+    node.apply_through_index(88);
     node.tables.sync().unwrap();
     wait_until("the first journal is gone", || {
         !dir.path().join("wal/0.jnl").exists()
     });
     node.close();
-    let tables = walk(&dir.path().join("wal/keyspaces/1/tables"));
+    let tables = list_recursively(&dir.path().join("wal/keyspaces/1/tables"));
     let number = |path: &&PathBuf| {
         path.file_name()
             .unwrap()
@@ -345,7 +362,7 @@ fn corrupt_log_table_below_applied_position_loses_nothing() {
             .parse::<u64>()
             .unwrap()
     };
-    flip_middle(tables.iter().min_by_key(number).unwrap());
+    flip_middle_bit(tables.iter().min_by_key(number).unwrap());
     let node = Node::open(dir.path());
     assert!(
         matches!(node.findings[..], [Finding::LogMoved { .. }]),

@@ -9,16 +9,16 @@ use tempfile::TempDir;
 
 use support::ports;
 use support::process::{Node, output};
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
 /// Writes the settings of three nodes, each in its own directory. Returns their HTTP ports.
-fn write_node_settings(folder: &Path, more: &str) -> [u16; 3] {
+fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
     let http = [(); 3].map(|()| ports::free());
     let grpc = [(); 3].map(|()| ports::free());
     let members = grpc.map(|port| format!("127.0.0.1:{port}"));
     for (place, (http, address)) in http.iter().zip(&members).enumerate() {
-        let folder = folder.join(format!("node-{place}"));
-        fs::create_dir(&folder).expect("a folder");
+        let dir = dir.join(format!("node-{place}"));
+        fs::create_dir(&dir).expect("a folder");
         let settings = [
             "RNACOS_SDK_HOST=127.0.0.1".to_owned(),
             "RNACOS_HTTP_CONSOLE_PORT=0".to_owned(),
@@ -30,22 +30,21 @@ fn write_node_settings(folder: &Path, more: &str) -> [u16; 3] {
             format!("RNACOS_RAFT_MEMBERS={}", members.join(",")),
             more.to_owned(),
         ];
-        fs::write(folder.join("env"), settings.join("\n")).expect("a file");
+        fs::write(dir.join("env"), settings.join("\n")).expect("a file");
     }
     http
 }
 
 #[test]
 fn listed_nodes_bootstrap_cluster_with_tls() {
-    let folder = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a folder");
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/tls");
     let more = format!(
         "RNACOS_PEER_TLS=require\nRNACOS_CLUSTER_TOKEN=correct-horse-battery\n\
          RNACOS_GRPC_TLS_CERT_FILE={fixtures}/first.cert.pem\nRNACOS_GRPC_TLS_KEY_FILE={fixtures}/first.key.pem"
     );
-    let http = write_node_settings(folder.path(), &more);
-    let start =
-        |number: usize| Node::start(&folder.path().join(format!("node-{number}")), "env", http[number]);
+    let http = write_node_settings(dir.path(), &more);
+    let start = |number: usize| Node::start(&dir.path().join(format!("node-{number}")), "env", http[number]);
     let nodes = [start(0), start(1), start(2)];
     for node in &nodes {
         node.wait_until_ready();
@@ -57,9 +56,9 @@ fn listed_nodes_bootstrap_cluster_with_tls() {
 
 #[test]
 fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
-    let folder = TempDir::new().expect("a folder");
-    let http = write_node_settings(folder.path(), "");
-    let place = |number: usize| folder.path().join(format!("node-{number}"));
+    let dir = TempDir::new().expect("a folder");
+    let http = write_node_settings(dir.path(), "");
+    let place = |number: usize| dir.path().join(format!("node-{number}"));
     let start = |number: usize| Node::start(&place(number), "env", http[number]);
     // The node that bootstraps the cluster is missing, so the others wait.
     let others = [1, 2].map(|number| {
@@ -67,7 +66,7 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
         program.env_clear().args(["-e", "env"]).current_dir(place(number));
         let log = place(number).join("log");
         let node = Node::run(program, http[number], &log);
-        until_blocking("the node says that it waits", || {
+        wait_until_blocking("the node says that it waits", || {
             fs::read_to_string(&log)
                 .expect("a log")
                 .contains("no cluster was found")
@@ -90,7 +89,7 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
             "is waiting for these nodes in RNACOS_RAFT_MEMBERS: 127.0.0.1:",
         ),
     ] {
-        let answer = others[0].ask("GET", path);
+        let answer = others[0].send_request("GET", path);
         assert!(
             answer.status == status && answer.body.contains(part),
             "{path}: {}",
@@ -105,7 +104,7 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
     }
     assert_eq!(
         first
-            .ask("POST", "/nacos/v1/cs/configs?dataId=a&group=g&content=1")
+            .send_request("POST", "/nacos/v1/cs/configs?dataId=a&group=g&content=1")
             .body,
         "true"
     );
@@ -115,7 +114,9 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
     let again = start(0);
     again.wait_until_ready();
     assert_eq!(
-        again.ask("GET", "/nacos/v1/cs/configs?dataId=a&group=g").body,
+        again
+            .send_request("GET", "/nacos/v1/cs/configs?dataId=a&group=g")
+            .body,
         "1"
     );
     for node in others.into_iter().chain([again]) {
@@ -127,7 +128,7 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
 /// address is spelled in two ways.
 #[test]
 fn nodes_joining_first_node_form_cluster_on_ipv6() {
-    let folder = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a folder");
     let ports = [(); 3].map(|()| (ports::free(), ports::free()));
     let program = |id: usize, (http, grpc): (u16, u16), join: u16| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
@@ -137,7 +138,7 @@ fn nodes_joining_first_node_form_cluster_on_ipv6() {
         );
         program
             .env_clear()
-            .current_dir(folder.path())
+            .current_dir(dir.path())
             .args(settings.split(' '));
         program
     };
@@ -149,16 +150,15 @@ fn nodes_joining_first_node_form_cluster_on_ipv6() {
         "{said}"
     );
 
-    let nodes =
-        [3, 2, 1].map(|id| Node::run(of(id), ports[id - 1].0, &folder.path().join(format!("log{id}"))));
+    let nodes = [3, 2, 1].map(|id| Node::run(of(id), ports[id - 1].0, &dir.path().join(format!("log{id}"))));
     let run = |id: usize, line: &str| {
-        until_blocking(line, || {
+        wait_until_blocking(line, || {
             let done = output(of(id).args(line.split(' ')));
             let printed = String::from_utf8_lossy(&done.stdout).into_owned();
             done.status.success().then_some(printed).ok_or(done)
         })
     };
-    fs::write(folder.path().join("text"), "shared").expect("a file");
+    fs::write(dir.path().join("text"), "shared").expect("a file");
     run(2, "config put a text");
     assert_eq!(run(3, "config get a"), "shared");
     assert_eq!(run(1, "cluster status").matches("[::1]:").count(), 3);

@@ -28,10 +28,10 @@ use engine::backup::Backup;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use self::run::{refused, run, started, try_run};
+use self::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
 use support::ports;
 use support::process::{Node, output, wait_for_port};
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
 /// A backup from an earlier version. It has two configs, a namespace and a persistent instance.
 const EARLIER_BACKUP: &str = concat!(
@@ -40,19 +40,19 @@ const EARLIER_BACKUP: &str = concat!(
 );
 
 /// Starts a node with its own gRPC port and the additional settings `more`. Also returns its HTTP port.
-fn with_grpc(folder: &Path, more: &str) -> (Node, u16) {
+fn start_node_with_grpc(dir: &Path, more: &str) -> (Node, u16) {
     let (http, grpc) = (ports::free(), ports::free());
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\n{more}"
     );
-    fs::write(folder.join("env"), settings).expect("a file");
-    (Node::start(folder, "env", http), http)
+    fs::write(dir.join("env"), settings).expect("a file");
+    (Node::start(dir, "env", http), http)
 }
 
 /// Waits until the HTTP port in the settings is free, and returns it.
-fn free_port(folder: &Path) -> u16 {
-    let settings = fs::read_to_string(folder.join("env")).expect("settings");
+fn free_port(dir: &Path) -> u16 {
+    let settings = fs::read_to_string(dir.join("env")).expect("settings");
     let port = settings
         .lines()
         .find_map(|line| line.strip_prefix("RNACOS_HTTP_PORT="));
@@ -63,13 +63,13 @@ fn free_port(folder: &Path) -> u16 {
 
 fn publish(node: &Node, number: usize) {
     let target = format!("/nacos/v1/cs/configs?dataId=c{number:05}&group=g&content=of+{number}");
-    assert_eq!(node.ask("POST", &target).body, "true");
+    assert_eq!(node.send_request("POST", &target).body, "true");
 }
 
 #[test]
 fn backup_during_writes_is_consistent() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     for number in 0..50 {
         publish(&node, number);
     }
@@ -82,16 +82,16 @@ fn backup_during_writes_is_consistent() {
             }
         });
         let before = written.load(Ordering::SeqCst);
-        run(folder, &["backup", "all.backup"]);
+        run(dir, &["backup", "all.backup"]);
         let after = written.load(Ordering::SeqCst);
         written.store(10_000, Ordering::SeqCst);
         writer.join().expect("writes succeed");
         (before, after)
     });
     let mut names = Vec::new();
-    let backup = Backup::open(&folder.join("all.backup")).expect("a backup");
+    let backup = Backup::open(&dir.join("all.backup")).expect("a backup");
     backup
-        .configs(|config| names.push(config.entry.key.data_id().to_owned()))
+        .for_each_config(|config| names.push(config.entry.key.data_id().to_owned()))
         .expect("it is whole");
     let expected: Vec<_> = (0..names.len()).map(|number| format!("c{number:05}")).collect();
     assert_eq!(names, expected, "one is missing between others");
@@ -102,14 +102,14 @@ fn backup_during_writes_is_consistent() {
     );
     node.stop();
 
-    let listed = run(folder, &["backup", "ls", "all.backup", "--json"]);
-    run(folder, &["restore", "all.backup", "--data-dir", "db2"]);
-    fs::rename(folder.join("db2"), folder.join("db1")).expect("a folder can be moved");
-    fs::remove_dir_all(folder.join("db")).expect("it is there");
-    fs::rename(folder.join("db1"), folder.join("db")).expect("a folder can be moved");
-    let again = Node::start(folder, "env", free_port(folder));
+    let listed = run(dir, &["backup", "ls", "all.backup", "--json"]);
+    run(dir, &["restore", "all.backup", "--data-dir", "db2"]);
+    fs::rename(dir.join("db2"), dir.join("db1")).expect("a folder can be moved");
+    fs::remove_dir_all(dir.join("db")).expect("it is there");
+    fs::rename(dir.join("db1"), dir.join("db")).expect("a folder can be moved");
+    let again = Node::start(dir, "env", free_port(dir));
     again.wait_until_ready();
-    let there: Value = serde_json::from_str(&run(folder, &["config", "ls", "--json"])).expect("JSON");
+    let there: Value = serde_json::from_str(&run(dir, &["config", "ls", "--json"])).expect("JSON");
     let listed: Value = serde_json::from_str(&listed).expect("JSON");
     let md5s = |rows: &Value| -> Vec<String> {
         let rows = rows.as_array().expect("rows");
@@ -119,7 +119,7 @@ fn backup_during_writes_is_consistent() {
     };
     assert_eq!(md5s(&there), md5s(&listed));
     let one = again
-        .ask("GET", "/nacos/v1/cs/configs?dataId=c00000&group=g")
+        .send_request("GET", "/nacos/v1/cs/configs?dataId=c00000&group=g")
         .content_md5;
     assert_eq!(there[0]["md5"].as_str(), one.as_deref());
     publish(&again, 9_999);
@@ -128,8 +128,8 @@ fn backup_during_writes_is_consistent() {
 
 #[test]
 fn backup_corruption_is_detected_at_any_offset() {
-    let folder = TempDir::new().expect("a folder");
-    let path = folder.path().join("damaged.backup");
+    let dir = TempDir::new().expect("a folder");
+    let path = dir.path().join("damaged.backup");
     let whole = fs::read(EARLIER_BACKUP).expect("a backup");
     let is_whole = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("a file");
@@ -147,32 +147,32 @@ fn backup_corruption_is_detected_at_any_offset() {
 
 #[test]
 fn old_backup_is_restored_without_overwriting_data() {
-    let (folder, node) = started();
-    let folder = folder.path();
-    assert_eq!(run(folder, &["health"]), "healthy\n");
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    assert_eq!(run(dir, &["health"]), "healthy\n");
     node.stop();
-    assert!(refused(folder, &["health"]).contains("no server answers"));
+    assert!(run_expecting_failure(dir, &["health"]).contains("no server answers"));
     for more in [&["--dry-run"][..], &[]] {
-        let told = refused(folder, &[&["restore", EARLIER_BACKUP], more].concat());
-        assert!(told.contains("already contains node data"), "{told}");
+        let reported = run_expecting_failure(dir, &[&["restore", EARLIER_BACKUP], more].concat());
+        assert!(reported.contains("already contains node data"), "{reported}");
     }
-    fs::remove_dir_all(folder.join("db")).expect("it is there");
+    fs::remove_dir_all(dir.join("db")).expect("it is there");
 
     // Leftovers of a killed restore. A node does not start with them, and the next restore starts over.
-    fs::create_dir(folder.join("db")).expect("a folder");
-    fs::write(folder.join("db/restoring"), "").expect("a file");
-    fs::create_dir(folder.join("db/wal")).expect("a folder");
-    let told = refused(folder, &[]);
-    assert!(told.contains("run `rnacos restore` again"), "{told}");
-    run(folder, &["restore", EARLIER_BACKUP]);
+    fs::create_dir(dir.join("db")).expect("a folder");
+    fs::write(dir.join("db/restoring"), "").expect("a file");
+    fs::create_dir(dir.join("db/wal")).expect("a folder");
+    let reported = run_expecting_failure(dir, &[]);
+    assert!(reported.contains("run `rnacos restore` again"), "{reported}");
+    run(dir, &["restore", EARLIER_BACKUP]);
 
-    let node = Node::start(folder, "env", free_port(folder));
+    let node = Node::start(dir, "env", free_port(dir));
     node.wait_until_ready();
-    assert_eq!(run(folder, &["config", "get", "app.yaml"]), "a: 1\nb: 3\n");
-    assert!(run(folder, &["config", "history", "app.yaml"]).contains("second"));
-    assert!(run(folder, &["namespace", "ls"]).contains("dev"));
-    let url = format!("http://{}", node.http());
-    assert!(run(folder, &["service", "get", "shop", "--url", &url]).contains("10.0.0.1:8080"));
+    assert_eq!(run(dir, &["config", "get", "app.yaml"]), "a: 1\nb: 3\n");
+    assert!(run(dir, &["config", "history", "app.yaml"]).contains("second"));
+    assert!(run(dir, &["namespace", "ls"]).contains("dev"));
+    let url = format!("http://{}", node.http_address());
+    assert!(run(dir, &["service", "get", "shop", "--url", &url]).contains("10.0.0.1:8080"));
 
     // Individual configs are restored as ordinary writes, here into another namespace.
     let put_back = [
@@ -184,10 +184,10 @@ fn old_backup_is_restored_without_overwriting_data() {
         "dev",
         "--yes",
     ];
-    assert!(run(folder, &put_back).contains("1 new"));
-    assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 unchanged"));
+    assert!(run(dir, &put_back).contains("1 new"));
+    assert!(run(dir, &put_back).contains("0 new, 0 changed, 0 deleted, 1 unchanged"));
     assert_eq!(
-        run(folder, &["config", "get", "app.yaml", "-n", "dev"]),
+        run(dir, &["config", "get", "app.yaml", "-n", "dev"]),
         "a: 1\nb: 3\n"
     );
     node.stop();
@@ -195,22 +195,22 @@ fn old_backup_is_restored_without_overwriting_data() {
 
 #[test]
 fn concurrent_edits_lose_no_changes() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     let text = |a: u32, b: u32| format!("a: {a}\nx: 0\ny: 0\nz: 0\nb: {b}\n");
-    fs::write(folder.join("first"), text(1, 1)).expect("a file");
-    fs::write(folder.join("theirs"), text(1, 2)).expect("a file");
-    run(folder, &["config", "put", "app.yaml", "first"]);
+    fs::write(dir.join("first"), text(1, 1)).expect("a file");
+    fs::write(dir.join("theirs"), text(1, 2)).expect("a file");
+    run(dir, &["config", "put", "app.yaml", "first"]);
     // The other user publishes while the first one is editing.
     let other = format!(
         "cd {} && {} -e env config put app.yaml theirs && sed -i 's/a: 1/a: 9/'",
-        folder.display(),
+        dir.display(),
         env!("CARGO_BIN_EXE_rnacos")
     );
-    fs::write(folder.join("editor.sh"), format!("{other} \"$1\"\n")).expect("a file");
-    let edit = |folder: &Path| {
+    fs::write(dir.join("editor.sh"), format!("{other} \"$1\"\n")).expect("a file");
+    let edit = |dir: &Path| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        let editor = format!("sh {}/editor.sh", folder.display());
+        let editor = format!("sh {}/editor.sh", dir.display());
         let command = command
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
@@ -218,125 +218,126 @@ fn concurrent_edits_lose_no_changes() {
         output(
             command
                 .args(["-e", "env", "config", "edit", "app.yaml"])
-                .current_dir(folder),
+                .current_dir(dir),
         )
     };
-    let merged = edit(folder);
+    let merged = edit(dir);
     assert!(
         String::from_utf8_lossy(&merged.stdout).contains("merged"),
         "{merged:?}"
     );
-    assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(9, 2));
+    assert_eq!(run(dir, &["config", "get", "app.yaml"]), text(9, 2));
 
     // Both users change the same line. The second user gets both versions to resolve, and no partial result is
     // published.
-    run(folder, &["config", "put", "app.yaml", "first"]);
-    fs::write(folder.join("theirs"), text(5, 1)).expect("a file");
-    let overlapping = edit(folder);
-    let told = String::from_utf8_lossy(&overlapping.stderr).into_owned();
-    assert!(told.contains("still has conflict markers"), "{told}");
-    let kept = told
+    run(dir, &["config", "put", "app.yaml", "first"]);
+    fs::write(dir.join("theirs"), text(5, 1)).expect("a file");
+    let overlapping = edit(dir);
+    let reported = String::from_utf8_lossy(&overlapping.stderr).into_owned();
+    assert!(reported.contains("still has conflict markers"), "{reported}");
+    let kept = reported
         .split("Your changes are saved in ")
         .nth(1)
         .expect("a path")
         .trim();
     assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
     fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
-    assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(5, 1));
+    assert_eq!(run(dir, &["config", "get", "app.yaml"]), text(5, 1));
     node.stop();
 }
 
 #[test]
 fn push_publishes_only_changed_configs() {
-    let (folder, node) = started();
-    let folder = folder.path();
-    let file = |number: u32| folder.join(format!("tree/app/c{number}.yaml"));
-    fs::create_dir_all(folder.join("tree/app")).expect("a folder");
-    fs::create_dir_all(folder.join("tree/.git")).expect("a folder");
-    fs::write(folder.join("tree/.git/HEAD"), "not a config").expect("a file");
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    let file = |number: u32| dir.join(format!("tree/app/c{number}.yaml"));
+    fs::create_dir_all(dir.join("tree/app")).expect("a folder");
+    fs::create_dir_all(dir.join("tree/.git")).expect("a folder");
+    fs::write(dir.join("tree/.git/HEAD"), "not a config").expect("a file");
     for number in 0..200 {
         fs::write(file(number), format!("n: {number}\n")).expect("a file");
     }
-    let told = refused(folder, &["config", "push", "tree"]);
-    assert!(told.contains("pass --yes"), "{told}");
-    let push = |more: &[&str]| run(folder, &[&["config", "push", "tree", "--yes"], more].concat());
+    let reported = run_expecting_failure(dir, &["config", "push", "tree"]);
+    assert!(reported.contains("pass --yes"), "{reported}");
+    let push = |more: &[&str]| run(dir, &[&["config", "push", "tree", "--yes"], more].concat());
     assert!(push(&[]).contains("200 new, 0 changed, 0 deleted, 0 unchanged"));
     fs::write(file(7), "n: seven\n").expect("a file");
     fs::remove_file(file(8)).expect("it is there");
     assert!(push(&["--dry-run"]).contains("~ app/c7.yaml"));
     assert!(push(&[]).contains("0 new, 1 changed, 0 deleted, 198 unchanged"));
     assert!(push(&["--prune"]).contains("0 new, 0 changed, 1 deleted, 199 unchanged"));
-    assert!(run(folder, &["config", "pull", "copy"]).contains("199 written"));
+    assert!(run(dir, &["config", "pull", "copy"]).contains("199 written"));
     assert_eq!(
-        fs::read(folder.join("copy/app/c7.yaml")).expect("a file"),
+        fs::read(dir.join("copy/app/c7.yaml")).expect("a file"),
         b"n: seven\n"
     );
-    assert!(run(folder, &["config", "pull", "copy"]).contains("0 written, 0 deleted, 199 unchanged"));
+    assert!(run(dir, &["config", "pull", "copy"]).contains("0 written, 0 deleted, 199 unchanged"));
     node.stop();
 }
 
 #[test]
 fn release_is_promoted_and_machine_taken_offline() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     // Auditing starts once the new cluster has raised its feature level.
     for number in 0.. {
         publish(&node, number);
-        if run(folder, &["changes", "--of", "c0"]).contains("config.publish") {
+        if run(dir, &["changes", "--of", "c0"]).contains("config.publish") {
             break;
         }
     }
-    fs::write(folder.join("a"), "a: 1").expect("a file");
-    run(folder, &["namespace", "add", "test"]);
-    run(folder, &["config", "put", "a.yaml", "a", "-n", "test"]);
-    run(folder, &["config", "put", "b.yaml", "a", "-n", "test"]);
-    run(folder, &["config", "put", "b.yaml", "a"]);
+    fs::write(dir.join("a"), "a: 1").expect("a file");
+    run(dir, &["namespace", "add", "test"]);
+    run(dir, &["config", "put", "a.yaml", "a", "-n", "test"]);
+    run(dir, &["config", "put", "b.yaml", "a", "-n", "test"]);
+    run(dir, &["config", "put", "b.yaml", "a"]);
     let promote = ["config", "promote", "test", "public", "--yes"];
-    assert!(run(folder, &promote).contains("1 new, 0 changed, 0 deleted, 1 unchanged"));
-    assert_eq!(run(folder, &["config", "get", "a.yaml"]), "a: 1");
-    let told = run(folder, &["changes", "--of", "a.yaml"]);
+    assert!(run(dir, &promote).contains("1 new, 0 changed, 0 deleted, 1 unchanged"));
+    assert_eq!(run(dir, &["config", "get", "a.yaml"]), "a: 1");
+    let reported = run(dir, &["changes", "--of", "a.yaml"]);
     assert_eq!(
-        told.lines()
+        reported
+            .lines()
             .filter(|line| line.contains("config.publish"))
             .count(),
         2,
-        "{told}"
+        "{reported}"
     );
 
     // One command reverts the entire release.
-    fs::write(folder.join("b"), "b: 2").expect("a file");
-    run(folder, &["config", "put", "b.yaml", "b", "-n", "test"]);
-    run(folder, &["config", "put", "c.yaml", "b", "-n", "test"]);
+    fs::write(dir.join("b"), "b: 2").expect("a file");
+    run(dir, &["config", "put", "b.yaml", "b", "-n", "test"]);
+    run(dir, &["config", "put", "c.yaml", "b", "-n", "test"]);
     let release = ["-m", "release 7", "--yes"];
-    run(folder, &[&promote[..4], &release[..]].concat());
-    assert_eq!(run(folder, &["config", "get", "b.yaml"]), "b: 2");
-    let told = run(
-        folder,
-        &[&["config", "undo", "public"][..], &release[..]].concat(),
-    );
-    assert!(told.contains("0 new, 1 changed, 1 deleted"), "{told}");
-    assert_eq!(run(folder, &["config", "get", "b.yaml"]), "a: 1");
-    assert!(refused(folder, &["config", "get", "c.yaml"]).contains("c.yaml not found"));
+    run(dir, &[&promote[..4], &release[..]].concat());
+    assert_eq!(run(dir, &["config", "get", "b.yaml"]), "b: 2");
+    let reported = run(dir, &[&["config", "undo", "public"][..], &release[..]].concat());
+    assert!(reported.contains("0 new, 1 changed, 1 deleted"), "{reported}");
+    assert_eq!(run(dir, &["config", "get", "b.yaml"]), "a: 1");
+    assert!(run_expecting_failure(dir, &["config", "get", "c.yaml"]).contains("c.yaml not found"));
     let unknown = ["config", "undo", "public", "-m", "release 8", "--yes"];
-    assert!(refused(folder, &unknown).contains("no config in namespace public was changed"));
+    assert!(run_expecting_failure(dir, &unknown).contains("no config in namespace public was changed"));
 
     for address in ["10.0.0.1:80", "10.0.0.2:80"] {
         run(
-            folder,
+            dir,
             &["service", "register", "shop", address, "--metadata", "zone=a"],
         );
     }
     // Another machine whose address has the same prefix.
-    run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
-    assert!(run(folder, &["machine", "offline", "10.0.0.1"]).contains("took 1 instance offline"));
-    assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("offline"));
-    let told = refused(folder, &["machine", "offline", "10.0.0.2"]);
-    assert!(told.contains("shop has no other available instance"), "{told}");
-    run(folder, &["machine", "online", "10.0.0.1"]);
-    let told = run(folder, &["machine", "offline", "10.0.0.1", "--for", "30m"]);
-    assert!(told.contains("offline for 30 minutes"), "{told}");
-    run(folder, &["machine", "online", "10.0.0.1"]);
-    let there = run(folder, &["service", "get", "shop"]);
+    run(dir, &["service", "register", "cart", "10.0.0.12:80"]);
+    assert!(run(dir, &["machine", "offline", "10.0.0.1"]).contains("took 1 instance offline"));
+    assert!(run(dir, &["machine", "get", "10.0.0.1"]).contains("offline"));
+    let reported = run_expecting_failure(dir, &["machine", "offline", "10.0.0.2"]);
+    assert!(
+        reported.contains("shop has no other available instance"),
+        "{reported}"
+    );
+    run(dir, &["machine", "online", "10.0.0.1"]);
+    let reported = run(dir, &["machine", "offline", "10.0.0.1", "--for", "30m"]);
+    assert!(reported.contains("offline for 30 minutes"), "{reported}");
+    run(dir, &["machine", "online", "10.0.0.1"]);
+    let there = run(dir, &["service", "get", "shop"]);
     assert_eq!(there.matches("healthy").count(), 2, "{there}");
     assert_eq!(there.matches("zone").count(), 2, "{there}");
     node.stop();
@@ -344,16 +345,16 @@ fn release_is_promoted_and_machine_taken_offline() {
 
 #[test]
 fn history_lists_published_versions_with_messages() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     for size in 1..=3 {
-        fs::write(folder.join("text"), format!("size: {size}")).expect("a file");
+        fs::write(dir.join("text"), format!("size: {size}")).expect("a file");
         run(
-            folder,
+            dir,
             &["config", "put", "a.yaml", "text", "-m", &format!("size {size}")],
         );
     }
-    let history = run(folder, &["config", "history", "a.yaml"]);
+    let history = run(dir, &["config", "history", "a.yaml"]);
     let number_of = |message: &str| -> String {
         let line = history.lines().find(|line| line.ends_with(message));
         let number = line.and_then(|line| line.split(' ').next());
@@ -361,13 +362,13 @@ fn history_lists_published_versions_with_messages() {
     };
     for size in 1..=3 {
         let shown = run(
-            folder,
+            dir,
             &["config", "history", "a.yaml", &number_of(&format!("size {size}"))],
         );
         assert_eq!(shown, format!("size: {size}"));
     }
-    run(folder, &["config", "rollback", "a.yaml", &number_of("size 2")]);
-    assert_eq!(run(folder, &["config", "get", "a.yaml"]), "size: 2");
+    run(dir, &["config", "rollback", "a.yaml", &number_of("size 2")]);
+    assert_eq!(run(dir, &["config", "get", "a.yaml"]), "size: 2");
 
     let unknown = [
         "config",
@@ -377,22 +378,22 @@ fn history_lists_published_versions_with_messages() {
         "--if-md5",
         "0123456789abcdef0123456789abcdef",
     ];
-    assert!(refused(folder, &unknown).contains("does not exist"));
-    assert!(run(folder, &["config", "ls", ".ya", "-g", "DEFAULT"]).contains("a.yaml"));
-    run(folder, &["config", "promote", "public", "later", "--yes"]);
-    assert!(run(folder, &["namespace", "ls"]).contains("later"));
+    assert!(run_expecting_failure(dir, &unknown).contains("does not exist"));
+    assert!(run(dir, &["config", "ls", ".ya", "-g", "DEFAULT"]).contains("a.yaml"));
+    run(dir, &["config", "promote", "public", "later", "--yes"]);
+    assert!(run(dir, &["namespace", "ls"]).contains("later"));
     node.stop();
 }
 
 /// Scripts that start a container wait for `health`, and then log in immediately.
 #[test]
 fn healthy_node_accepts_first_administrator_login() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
-    let (node, _) = with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
-    run(folder, &["health", "--wait", "30"]);
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
+    let (node, _) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    run(dir, &["health", "--wait", "30"]);
     let login = "/nacos/v3/auth/user/login?username=nacos&password=long-enough-1";
-    let answer = node.ask("POST", login).body;
+    let answer = node.send_request("POST", login).body;
     assert!(answer.contains(r#""globalAdmin":true"#), "{answer}");
     node.stop();
 }
@@ -400,30 +401,30 @@ fn healthy_node_accepts_first_administrator_login() {
 /// A command without credentials gets a token from the local node. The token expires when the node's process exits.
 #[test]
 fn watch_continues_after_restart() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
-    fs::write(folder.join("text"), "a: 0").expect("a file");
-    let (node, http) = with_grpc(
-        folder,
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
+    fs::write(dir.join("text"), "a: 0").expect("a file");
+    let (node, http) = start_node_with_grpc(
+        dir,
         "RNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n",
     );
     node.wait_until_ready();
-    run(folder, &["config", "put", "a.yaml", "text"]);
+    run(dir, &["config", "put", "a.yaml", "text"]);
     std::thread::scope(|scope| {
-        let watching = scope.spawn(|| run(folder, &["config", "watch", "a.yaml", "--count", "2"]));
-        until_blocking("the command listens", || {
-            let put = try_run(folder, &["config", "put", "a.yaml", "text", "--wait", "0"]);
+        let watching = scope.spawn(|| run(dir, &["config", "watch", "a.yaml", "--count", "2"]));
+        wait_until_blocking("the command listens", || {
+            let put = try_run(dir, &["config", "put", "a.yaml", "text", "--wait", "0"]);
             String::from_utf8_lossy(&put.stdout).contains("1 of 1")
         });
-        fs::write(folder.join("text"), "a: 1").expect("a file");
-        run(folder, &["config", "put", "a.yaml", "text", "--wait", "100"]);
+        fs::write(dir.join("text"), "a: 1").expect("a file");
+        run(dir, &["config", "put", "a.yaml", "text", "--wait", "100"]);
 
         node.stop();
         wait_for_port(http);
-        let node = Node::start(folder, "env", http);
+        let node = Node::start(dir, "env", http);
         node.wait_until_ready();
-        fs::write(folder.join("text"), "a: 2").expect("a file");
-        run(folder, &["config", "put", "a.yaml", "text"]);
+        fs::write(dir.join("text"), "a: 2").expect("a file");
+        run(dir, &["config", "put", "a.yaml", "text"]);
         let shown = watching.join().expect("it ends");
         assert!(shown.contains("+a: 1") && shown.contains("+a: 2"), "{shown}");
         node.stop();
@@ -432,11 +433,11 @@ fn watch_continues_after_restart() {
 
 #[test]
 fn publish_waits_for_listeners() {
-    let (folder, node) = started();
-    let folder = folder.path();
-    fs::write(folder.join("a"), "a: 1").expect("a file");
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    fs::write(dir.join("a"), "a: 1").expect("a file");
     assert!(
-        run(folder, &["config", "put", "a.yaml", "a", "--wait"])
+        run(dir, &["config", "put", "a.yaml", "a", "--wait"])
             .contains("listeners with the new version: 0 of 0")
     );
     // This client listens, but does not read the config after a notification.
@@ -444,23 +445,23 @@ fn publish_waits_for_listeners() {
     let listened = format!("Listening-Configs=a.yaml%02DEFAULT_GROUP%02{}%01", md5.as_str());
     let target = format!("/nacos/v1/cs/configs/listener?{listened}");
     std::thread::scope(|scope| {
-        let listener = scope.spawn(|| node.ask("POST", &target).body);
-        until_blocking("the poll listens", || {
-            run(folder, &["config", "put", "a.yaml", "a", "--wait", "0"]).contains("1 of 1")
+        let listener = scope.spawn(|| node.send_request("POST", &target).body);
+        wait_until_blocking("the poll listens", || {
+            run(dir, &["config", "put", "a.yaml", "a", "--wait", "0"]).contains("1 of 1")
         });
-        fs::write(folder.join("a"), "a: 2").expect("a file");
-        run(folder, &["config", "put", "a.yaml", "a"]);
+        fs::write(dir.join("a"), "a: 2").expect("a file");
+        run(dir, &["config", "put", "a.yaml", "a"]);
         assert!(listener.join().expect("an answer").contains("a.yaml"));
     });
     node.stop();
 }
 
 /// Runs a command that exits after one change, and repeats the change until it does.
-fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
+fn watch_until_change_printed(dir: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
     std::thread::scope(|scope| {
-        let watching = scope.spawn(|| run(folder, arguments));
+        let watching = scope.spawn(|| run(dir, arguments));
         let mut number = 0;
-        until_blocking("the command has shown a change", || {
+        wait_until_blocking("the command has shown a change", || {
             number += 1;
             change(number);
             watching.is_finished()
@@ -471,31 +472,31 @@ fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(u
 
 #[test]
 fn watch_prints_changes() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
-    let (node, _) = with_grpc(folder, "");
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
+    let (node, _) = start_node_with_grpc(dir, "");
     node.wait_until_ready();
     let watch = ["config", "watch", "a.yaml", "-g", "g", "--count", "1"];
-    let shown = watch_until_shown(folder, &watch, |number| {
+    let shown = watch_until_change_printed(dir, &watch, |number| {
         let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");
-        assert_eq!(node.ask("POST", &target).body, "true");
+        assert_eq!(node.send_request("POST", &target).body, "true");
     });
     assert!(shown.contains("+number: "), "{shown}");
     let watch = ["service", "watch", "cart", "--count", "1"];
-    let shown = watch_until_shown(folder, &watch, |number| {
+    let shown = watch_until_change_printed(dir, &watch, |number| {
         let target =
             format!("/nacos/v1/ns/instance?serviceName=cart&ip=10.0.0.1&port={number}&ephemeral=false");
-        assert_eq!(node.ask("POST", &target).body, "ok");
+        assert_eq!(node.send_request("POST", &target).body, "ok");
     });
     assert!(shown.contains(" + 10.0.0."), "{shown}");
 }
 
 #[tokio::test]
 async fn cli_falls_back_to_api_v1() {
-    let (_folder, node) = started();
-    let url = format!("http://{}", node.http());
+    let (_folder, node) = start_node_in_temp_dir();
+    let url = format!("http://{}", node.http_address());
     let transport = || Transport::new(&url, Credentials::None, &TlsFiles::default()).expect("a URL");
-    let mut client = Client::of_v1(transport());
+    let mut client = Client::new_v1_only(transport());
     client
         .add_namespace("dev", "Development", "")
         .await

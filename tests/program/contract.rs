@@ -11,15 +11,15 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use self::observe::{CASES, help_of_all_commands, run_cases};
-use support::process::program;
+use support::process::binary_path;
 
-const RECORDED: &str = concat!(
+const RECORDED_RESULTS_PATH: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/released/f9e5643.commands.txt"
 );
 
 /// The deliberate differences from version 0.4: the case, and what it does now. With `--json`, only its exit code is compared.
-const DIFFERENCES: &[(&str, &str)] = &[
+const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
     // A display name is not an ID.
     ("config put a.yaml one -n Production --dry-run", "1 nothing"),
     // No approval rule is relaxed.
@@ -43,7 +43,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
 ];
 
 /// Commands that rejected or ignored `--json` in version 0.4, and now print a document.
-const NEW_JSON: &[&str] = &[
+const COMMANDS_WITH_NEW_JSON: &[&str] = &[
     "user ",
     "role ",
     "permission ",
@@ -54,7 +54,7 @@ const NEW_JSON: &[&str] = &[
 ];
 
 /// Commands that were renamed after version 0.4, with the names under which their cases are recorded.
-const RENAMED: &[(&str, &str)] = &[
+const RENAMED_COMMANDS: &[(&str, &str)] = &[
     ("config compare", "config stages"),
     ("machine offline", "machine take-out"),
     ("machine online", "machine put-back"),
@@ -65,15 +65,15 @@ const RENAMED: &[(&str, &str)] = &[
 const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
 
 fn released_name(command: &str) -> &str {
-    let renamed = RENAMED.iter().find(|(name, _)| *name == command);
+    let renamed = RENAMED_COMMANDS.iter().find(|(name, _)| *name == command);
     renamed.map_or(command, |(_, old)| old)
 }
 
 /// Commands that print no data.
-const WITHOUT_JSON: &[&str] = &["completions", "man"];
+const COMMANDS_WITHOUT_JSON: &[&str] = &["completions", "man"];
 
 /// The output of a failed command with `--json`, where version 0.4 printed nothing.
-const FAILURE: &str = "1 json .done:bool .message:string";
+const JSON_FAILURE_SHAPE: &str = "1 json .done:bool .message:string";
 
 fn parse(recorded: &str) -> BTreeMap<&str, &str> {
     recorded
@@ -83,12 +83,12 @@ fn parse(recorded: &str) -> BTreeMap<&str, &str> {
 }
 
 /// Whether an observation has the exit code and all fields of an earlier one.
-fn includes(now: &str, before: &str) -> bool {
+fn is_compatible_result(now: &str, before: &str) -> bool {
     let words = |text| BTreeSet::from_iter(str::split(text, ' '));
     now == before || (before.contains(" json") && words(before).is_subset(&words(now)))
 }
 
-fn observe(program: &Path) -> String {
+fn record_results(program: &Path) -> String {
     let [plain, json] = std::thread::scope(|scope| {
         [false, true]
             .map(|json| scope.spawn(move || run_cases(program, json)))
@@ -97,7 +97,7 @@ fn observe(program: &Path) -> String {
     let mut observed = plain + &json;
     for (command, help) in help_of_all_commands(program) {
         let command = released_name(&command);
-        for (flag, default) in observe::defaults(&help) {
+        for (flag, default) in observe::parse_default_values(&help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
     }
@@ -107,31 +107,35 @@ fn observe(program: &Path) -> String {
 #[test]
 fn commands_keep_contract_of_version_0_4() {
     if let Some(released) = std::env::var_os("RECORD_WITH") {
-        std::fs::write(RECORDED, observe(Path::new(&released))).expect("the file is writable");
+        std::fs::write(RECORDED_RESULTS_PATH, record_results(Path::new(&released)))
+            .expect("the file is writable");
     }
     let (recorded, observed) = (
-        std::fs::read_to_string(RECORDED).expect("a recording"),
-        observe(&program()),
+        std::fs::read_to_string(RECORDED_RESULTS_PATH).expect("a recording"),
+        record_results(&binary_path()),
     );
     let (recorded, observed) = (parse(&recorded), parse(&observed));
     let mut broken = String::new();
     for (case, before) in &recorded {
         let now = observed.get(case).copied().unwrap_or("missing");
         let plain = case.strip_suffix(" --json");
-        let difference = DIFFERENCES
+        let difference = INTENDED_DIFFERENCES
             .iter()
             .find(|(named, _)| *named == plain.unwrap_or(case));
         let is_kept = match (plain, difference) {
             (None, Some((_, expected))) => now == *expected && now != *before,
             (None, None) => now == *before,
             (Some(plain), _)
-                if difference.is_some() || NEW_JSON.iter().any(|start| plain.starts_with(start)) =>
+                if difference.is_some()
+                    || COMMANDS_WITH_NEW_JSON
+                        .iter()
+                        .any(|start| plain.starts_with(start)) =>
             {
                 let code = observed[plain].split(' ').next().expect("an exit code");
                 now.starts_with(&format!("{code} json"))
             }
-            (Some(_), _) if *before == "1 nothing" => includes(now, FAILURE),
-            (Some(_), _) => includes(now, before),
+            (Some(_), _) if *before == "1 nothing" => is_compatible_result(now, JSON_FAILURE_SHAPE),
+            (Some(_), _) => is_compatible_result(now, before),
         };
         if !is_kept {
             writeln!(broken, "{case}\n  0.4: {before}\n  now: {now}").expect("it is a string");
@@ -142,7 +146,7 @@ fn commands_keep_contract_of_version_0_4() {
 
 #[test]
 fn every_command_has_case_and_accepts_json() {
-    for (command, help) in help_of_all_commands(&program()) {
+    for (command, help) in help_of_all_commands(&binary_path()) {
         if help.contains("\nCommands:") && command != "backup" {
             continue;
         }
@@ -154,7 +158,7 @@ fn every_command_has_case_and_accepts_json() {
             "add `{command}` to contract/cases.txt"
         );
         assert!(
-            help.contains("--json") || WITHOUT_JSON.contains(&&*command),
+            help.contains("--json") || COMMANDS_WITHOUT_JSON.contains(&&*command),
             "{command} lacks --json"
         );
     }

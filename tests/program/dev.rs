@@ -10,7 +10,7 @@ use std::sync::mpsc;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use support::process::{output, output_of, program};
+use support::process::{binary_path, output, wait_for_output};
 use support::wait::TEST_TIMEOUT;
 
 /// A working directory with configs. The command creates its temporary directories in the `tmp` subdirectory.
@@ -30,8 +30,8 @@ impl Project {
         fs::write(path, text).expect("a file");
     }
 
-    fn rnacos(&self, arguments: &str) -> Command {
-        let mut command = Command::new(program());
+    fn rnacos_command(&self, arguments: &str) -> Command {
+        let mut command = Command::new(binary_path());
         command.args(arguments.split(' ')).current_dir(self.0.path());
         command.env_clear().env("TMPDIR", self.0.path().join("tmp"));
         command
@@ -39,8 +39,8 @@ impl Project {
 
     /// Runs a command that must succeed, and returns its output.
     #[track_caller]
-    fn printed(&self, arguments: &str) -> String {
-        let done = output(&mut self.rnacos(arguments));
+    fn run_ok(&self, arguments: &str) -> String {
+        let done = output(&mut self.rnacos_command(arguments));
         assert!(done.status.success(), "{done:?}");
         String::from_utf8(done.stdout).expect("a text")
     }
@@ -49,14 +49,14 @@ impl Project {
     #[track_caller]
     fn wait_for_exit(&self, mut server: Child) -> Output {
         let _open = server.stdin.take();
-        let done = output_of(server);
-        assert_eq!(names_in(&self.0.path().join("tmp")), ["rnacos-dev-other"]);
+        let done = wait_for_output(server);
+        assert_eq!(list_file_names(&self.0.path().join("tmp")), ["rnacos-dev-other"]);
         done
     }
 }
 
-fn names_in(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).expect("a folder");
+fn list_file_names(dir: &Path) -> Vec<String> {
+    let entries = fs::read_dir(dir).expect("a folder");
     let names = entries.map(|entry| entry.expect("an entry").file_name().into_string());
     names.map(|name| name.expect("a text")).collect()
 }
@@ -67,7 +67,7 @@ fn spawn(command: &mut Command) -> Child {
     command.stderr(Stdio::piped()).spawn().expect("it starts")
 }
 
-fn address_of(server: &mut Child) -> SocketAddr {
+fn read_server_address(server: &mut Child) -> SocketAddr {
     let (printed, (sender, receiver)) = (server.stdout.take().expect("a pipe"), mpsc::channel());
     std::thread::spawn(move || sender.send(BufReader::new(printed).lines().next()));
     let Ok(Some(Ok(line))) = receiver.recv_timeout(TEST_TIMEOUT) else {
@@ -80,7 +80,7 @@ fn address_of(server: &mut Child) -> SocketAddr {
 }
 
 /// The local addresses of all sockets of a process, in the hexadecimal form of `/proc/net/tcp`.
-fn hosts_of(server: &Child) -> Vec<String> {
+fn socket_local_addresses(server: &Child) -> Vec<String> {
     let files = fs::read_dir(format!("/proc/{}/fd", server.id())).expect("its files");
     let files: Vec<_> = files
         .filter_map(|file| fs::read_link(file.ok()?.path()).ok())
@@ -100,7 +100,7 @@ fn serves_directories_on_loopback_until_stdin_closes() {
     project.write(".env", "RNACOS_DATA_DIR=kept\nthis line is a mistake\n");
     fs::create_dir(project.0.path().join("none")).expect("a folder");
     let loads = "--load configs --load test=a=b --load ./a=b --load empty=none";
-    let mut command = project.rnacos(&format!("dev {loads} --free-ports --json"));
+    let mut command = project.rnacos_command(&format!("dev {loads} --free-ports --json"));
     command
         .env("RNACOS_ENABLE_OPEN_API_AUTH", "true")
         .env("RNACOS_SDK_HOST", "127.0.0.2");
@@ -109,25 +109,25 @@ fn serves_directories_on_loopback_until_stdin_closes() {
         .env("RNACOS_NAMESPACE", "other")
         .env("RNACOS_PROFILE", "none");
     let mut server = spawn(&mut command);
-    let address = address_of(&mut server);
+    let address = read_server_address(&mut server);
     fs::remove_file(project.0.path().join(".env")).expect("a file");
 
-    let get = |name: &str| project.printed(&format!("config get {name} --url http://{address}"));
+    let get = |name: &str| project.run_ok(&format!("config get {name} --url http://{address}"));
     assert_eq!(get("app.yaml"), "port: 80\n");
     assert_eq!(get("db.properties -g shop -n test"), "user=shop");
     assert_eq!(get("db.properties -g shop"), "user=shop");
     assert!(
         project
-            .printed(&format!("namespace ls --url http://{address}"))
+            .run_ok(&format!("namespace ls --url http://{address}"))
             .contains("empty")
     );
     TcpStream::connect((address.ip(), address.port() + 1_000)).expect("the port that SDKs use");
-    let hosts = hosts_of(&server);
+    let hosts = socket_local_addresses(&server);
     assert!(
         hosts.len() >= 2 && hosts.iter().all(|host| host == "0100007F"),
         "{hosts:?}"
     );
-    assert_eq!(names_in(&project.0.path().join("tmp")).len(), 2);
+    assert_eq!(list_file_names(&project.0.path().join("tmp")).len(), 2);
 
     drop(server.stdin.take());
     let done = project.wait_for_exit(server);
@@ -139,13 +139,17 @@ fn serves_directories_on_loopback_until_stdin_closes() {
 fn flags_enable_auth_and_signal_stops_server() {
     let project = Project::new();
     let logins = "--enable-open-api-auth true --init-admin-password only-for-tests";
-    let mut server = spawn(&mut project.rnacos(&format!("dev --load configs --free-ports --json {logins}")));
-    let get = format!("config get app.yaml --url http://{}", address_of(&mut server));
+    let mut server =
+        spawn(&mut project.rnacos_command(&format!("dev --load configs --free-ports --json {logins}")));
+    let get = format!(
+        "config get app.yaml --url http://{}",
+        read_server_address(&mut server)
+    );
     assert_eq!(
-        project.printed(&format!("{get} --user nacos --password only-for-tests")),
+        project.run_ok(&format!("{get} --user nacos --password only-for-tests")),
         "port: 80\n"
     );
-    assert!(!output(&mut project.rnacos(&get)).status.success());
+    assert!(!output(&mut project.rnacos_command(&get)).status.success());
     kill_process(Pid::from_child(&server), Signal::INT).expect("it runs");
     let done = project.wait_for_exit(server);
     assert!(done.status.success(), "{done:?}");
@@ -174,7 +178,7 @@ fn failed_start_prints_no_address_and_cleans_up() {
         ("--free-ports --http-port 1", 2, "together"),
         ("-e configs/DEFAULT_GROUP/app.yaml", 2, "flags"),
     ] {
-        let done = project.wait_for_exit(spawn(&mut project.rnacos(&format!("dev --json {flags}"))));
+        let done = project.wait_for_exit(spawn(&mut project.rnacos_command(&format!("dev --json {flags}"))));
         assert_eq!(done.status.code(), Some(code), "{flags}: {done:?}");
         assert!(
             String::from_utf8_lossy(&done.stderr).contains(reason),
@@ -182,5 +186,8 @@ fn failed_start_prints_no_address_and_cleans_up() {
         );
         assert!(done.stdout.is_empty(), "{flags}: {done:?}");
     }
-    assert_eq!(names_in(&project.0.path().join("configs")), ["DEFAULT_GROUP"]);
+    assert_eq!(
+        list_file_names(&project.0.path().join("configs")),
+        ["DEFAULT_GROUP"]
+    );
 }

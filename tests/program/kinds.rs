@@ -11,28 +11,29 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use domain::kinds::{
-    ApprovalScope, BackupInclusion, Copier, CopyPolicy, SecretPart, StorageLocation, StoredKind, WriteAccess,
+    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, SecretPart, StorageLocation, StoredKind,
+    WriteAccess,
 };
 use domain::model::ConfigKey;
 use serde_json::json;
-use support::accounts::{assert_matches_fixture, user};
-use support::wait::until;
+use support::accounts::{assert_matches_fixture, create_user};
+use support::wait::wait_until;
 
-use samples::{Probe, sample};
-use site::{FIRST, RequestResult, SampleObject, Site};
+use samples::{ExistenceCheck, sample};
+use site::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
 
-const SOURCE: &str = "source";
+const SOURCE_NAMESPACE: &str = "source";
 
 /// Results by kind and operation, and those that contradict `domain::kinds`.
 #[derive(Default)]
-struct Table {
+struct ResultTable {
     cells: Vec<(StoredKind, &'static str, String)>,
     wrong: Vec<String>,
     /// The output of the copy commands.
     reports: String,
 }
 
-impl Table {
+impl ResultTable {
     fn add(&mut self, kind: StoredKind, way: &'static str, cell: &str, is_right: bool) {
         if !is_right {
             self.wrong.push(format!("{}, {way}: {cell}", kind.name()));
@@ -41,7 +42,7 @@ impl Table {
     }
 
     /// Adds a response that must be a success or, if `refusal` is given, a rejection that contains that word.
-    fn answer(
+    fn add_response(
         &mut self,
         kind: StoredKind,
         way: &'static str,
@@ -74,19 +75,23 @@ impl Table {
 fn sample_objects(version: &str) -> impl Iterator<Item = SampleObject<'_>> {
     StoredKind::ALL.iter().map(move |&kind| SampleObject {
         kind,
-        namespace: SOURCE,
+        namespace: SOURCE_NAMESPACE,
         version,
     })
 }
 
-async fn filled_site() -> Site {
-    let site = Site::open().await;
-    site.fill(SOURCE).await;
-    for thing in sample_objects(FIRST) {
-        let has_probe = !matches!(sample(thing.kind).probe, Probe::None);
-        assert_eq!(site.has(thing).await, has_probe, "{}", thing.name());
+async fn server_with_samples() -> SampleServer {
+    let site = SampleServer::open().await;
+    site.create_samples(SOURCE_NAMESPACE).await;
+    for thing in sample_objects(FIRST_SAMPLE_VERSION) {
+        let has_probe = !matches!(sample(thing.kind).probe, ExistenceCheck::None);
+        assert_eq!(site.has_object(thing).await, has_probe, "{}", thing.name());
         if thing.kind.is_namespaced() {
-            assert!(site.count(thing.kind, SOURCE).await > 0, "{}", thing.name());
+            assert!(
+                site.count(thing.kind, SOURCE_NAMESPACE).await > 0,
+                "{}",
+                thing.name()
+            );
             assert_eq!(site.count(thing.kind, "public").await, 0, "{}", thing.name());
         }
     }
@@ -94,8 +99,8 @@ async fn filled_site() -> Site {
 }
 
 /// ID and action of the newest rows of the audit log.
-async fn audit(site: &Site) -> Vec<(u64, String)> {
-    let page = site.data("/v3/console/rnacos/audit?pageSize=20").await;
+async fn newest_audit_rows(site: &SampleServer) -> Vec<(u64, String)> {
+    let page = site.get_data("/v3/console/rnacos/audit?pageSize=20").await;
     let rows = page["items"].as_array().expect("rows").iter();
     rows.map(|row| {
         (
@@ -108,15 +113,15 @@ async fn audit(site: &Site) -> Vec<(u64, String)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_kind_requires_permission_and_is_audited() {
-    let (site, mut table) = (filled_site().await, Table::default());
-    let stranger = user(&site.door, &site.admin, "stranger", "other:*:*", "rw").await;
-    let member = user(&site.door, &site.admin, "member", "source:*:*", "rw").await;
+    let (site, mut table) = (server_with_samples().await, ResultTable::default());
+    let stranger = create_user(&site.door, &site.admin, "stranger", "other:*:*", "rw").await;
+    let member = create_user(&site.door, &site.admin, "member", "source:*:*", "rw").await;
     for thing in sample_objects("second") {
         let (kind, Some(write)) = (thing.kind, sample(thing.kind).write) else {
             continue;
         };
-        let refused = site.ask(&stranger, write, thing).await;
-        table.answer(
+        let refused = site.send_sample_request(&stranger, write, thing).await;
+        table.add_response(
             kind,
             "write without the permission",
             &refused,
@@ -126,30 +131,30 @@ async fn each_kind_requires_permission_and_is_audited() {
             // This sample would replace the first rule, which requires an approval.
             continue;
         }
-        let newest = audit(&site).await[0].0;
-        let by_member = site.ask(&member, write, thing).await;
+        let newest = newest_audit_rows(&site).await[0].0;
+        let by_member = site.send_sample_request(&member, write, thing).await;
         let is_for_administrators = kind.write_access() == WriteAccess::Administrator;
-        table.answer(
+        table.add_response(
             kind,
             "write with it for the namespace",
             &by_member,
             is_for_administrators.then_some("authorization failed"),
         );
         if is_for_administrators {
-            table.answer(
+            table.add_response(
                 kind,
                 "write as an administrator",
-                &site.ask(&site.admin, write, thing).await,
+                &site.send_sample_request(&site.admin, write, thing).await,
                 None,
             );
         }
-        let rows = audit(&site)
+        let rows = newest_audit_rows(&site)
             .await
             .into_iter()
             .filter(|(number, _)| *number > newest);
         let actions: BTreeSet<_> = rows.map(|(_, action)| action).collect();
-        let is_listed = |name: &String| kind.actions().iter().any(|action| action.name() == name);
-        let is_right = actions.iter().all(is_listed) && actions.is_empty() == kind.actions().is_empty();
+        let is_listed = |name: &String| kind.audit_actions().iter().any(|action| action.name() == name);
+        let is_right = actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
         let cell = actions.into_iter().reduce(|all, one| format!("{all}, {one}"));
         table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_right);
     }
@@ -159,7 +164,7 @@ async fn each_kind_requires_permission_and_is_audited() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn approval_rules_apply_to_covered_kinds() {
-    let mut table = Table::default();
+    let mut table = ResultTable::default();
     for (is_named, [on_write, on_removal]) in [
         (
             false,
@@ -167,8 +172,8 @@ async fn approval_rules_apply_to_covered_kinds() {
         ),
         (true, ["write under a rule for it", "remove under a rule for it"]),
     ] {
-        let site = filled_site().await;
-        let mut groups = vec![String::new(), format!("of-approvalrule-{FIRST}")];
+        let site = server_with_samples().await;
+        let mut groups = vec![String::new(), format!("of-approvalrule-{FIRST_SAMPLE_VERSION}")];
         for kind in StoredKind::ALL
             .iter()
             .filter(|kind| is_named && kind.approval_scope() == ApprovalScope::IfNamed)
@@ -184,10 +189,10 @@ async fn approval_rules_apply_to_covered_kinds() {
             .map(|group| format!("%7B%22groupName%22:%22{group}%22,%22approvals%22:1%7D"))
             .collect();
         let set = format!(
-            "PUT /v3/console/rnacos/approvals?namespaceId={SOURCE}&rules=%5B{}%5D",
+            "PUT /v3/console/rnacos/approvals?namespaceId={SOURCE_NAMESPACE}&rules=%5B{}%5D",
             rules.join(",")
         );
-        site.http(&site.admin, &set, "").await.expect("rules");
+        site.send_http(&site.admin, &set, "").await.expect("rules");
         for thing in sample_objects("second")
             .filter(|thing| !is_named || thing.kind.approval_scope() == ApprovalScope::IfNamed)
         {
@@ -198,26 +203,26 @@ async fn approval_rules_apply_to_covered_kinds() {
             if let Some(write) = sample.write {
                 // A namespace can be renamed.
                 let refusal = refusal.filter(|_| kind != StoredKind::Namespace);
-                table.answer(
+                table.add_response(
                     kind,
                     on_write,
-                    &site.ask(&site.admin, write, thing).await,
+                    &site.send_sample_request(&site.admin, write, thing).await,
                     refusal,
                 );
             }
             if let Some(remove) = sample.remove {
                 let first = SampleObject {
-                    version: FIRST,
+                    version: FIRST_SAMPLE_VERSION,
                     ..thing
                 };
-                table.answer(
+                table.add_response(
                     kind,
                     on_removal,
-                    &site.ask(&site.admin, remove, first).await,
+                    &site.send_sample_request(&site.admin, remove, first).await,
                     refusal,
                 );
                 assert!(
-                    !is_covered || kind == StoredKind::Namespace || site.has(first).await,
+                    !is_covered || kind == StoredKind::Namespace || site.has_object(first).await,
                     "{kind:?} is gone"
                 );
             }
@@ -229,15 +234,16 @@ async fn approval_rules_apply_to_covered_kinds() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disk_rejects_writes_and_accepts_deletions() {
-    let (site, mut table) = (filled_site().await, Table::default());
+    let (site, mut table) = (server_with_samples().await, ResultTable::default());
     site.add_namespace("spare").await;
-    let folder = Arc::clone(&site.folder);
+    let dir = Arc::clone(&site.folder);
     site.door.close().await;
-    let free = storage::statvfs(folder.path())().expect("the volume").free_bytes;
-    let site = Site::open_in(folder, &[("RNACOS_DISK_RESERVE", &(2 * free).to_string())]).await;
-    until("writes are refused", async || {
+    let free = storage::statvfs(dir.path())().expect("the volume").free_bytes;
+    let site =
+        SampleServer::start_in_directory(dir, &[("RNACOS_DISK_RESERVE", &(2 * free).to_string())]).await;
+    wait_until("writes are refused", async || {
         let answered = site
-            .http(
+            .send_http(
                 &site.admin,
                 "POST /v1/cs/configs?group=g&dataId=probe&content=x",
                 "",
@@ -248,15 +254,15 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
     .await;
     for thing in sample_objects("second") {
         if let Some(write) = sample(thing.kind).write {
-            table.answer(
+            table.add_response(
                 thing.kind,
                 "write on a full disk",
-                &site.ask(&site.admin, write, thing).await,
+                &site.send_sample_request(&site.admin, write, thing).await,
                 Some("disk"),
             );
         }
     }
-    for thing in sample_objects(FIRST) {
+    for thing in sample_objects(FIRST_SAMPLE_VERSION) {
         let Some(remove) = sample(thing.kind).remove else {
             continue;
         };
@@ -264,17 +270,17 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
         let namespace = if thing.kind == StoredKind::Namespace {
             "spare"
         } else {
-            SOURCE
+            SOURCE_NAMESPACE
         };
         let thing = SampleObject { namespace, ..thing };
-        let answered = site.ask(&site.admin, remove, thing).await;
+        let answered = site.send_sample_request(&site.admin, remove, thing).await;
         assert!(
-            answered.is_err() || !site.has(thing).await,
+            answered.is_err() || !site.has_object(thing).await,
             "{} is still there",
             thing.name()
         );
         let refusal = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
-        table.answer(thing.kind, "remove on a full disk", &answered, refusal);
+        table.add_response(thing.kind, "remove on a full disk", &answered, refusal);
     }
     table.check("kinds_disk.txt");
     site.door.close().await;
@@ -282,23 +288,23 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_contain_declared_kinds() {
-    let (site, mut table) = (filled_site().await, Table::default());
-    let folder = tempfile::tempdir().expect("a folder");
+    let (site, mut table) = (server_with_samples().await, ResultTable::default());
+    let dir = tempfile::tempdir().expect("a folder");
     for (way, flag, has_users, has_secrets) in [
         ("backup", "", true, true),
         ("backup --without-secrets", " --without-secrets", true, false),
         ("backup --without-users", " --without-users", false, false),
     ] {
-        let path = folder.path().join(way.replace(' ', ""));
-        site.program(&site.admin, &format!("backup {}{flag}", path.display()), "")
+        let path = dir.path().join(way.replace(' ', ""));
+        site.run_cli(&site.admin, &format!("backup {}{flag}", path.display()), "")
             .expect("a backup");
         let mut found = BTreeSet::new();
         let file = storage::backup::BackupFile::open(&path).expect("it opens");
         for row in file.rows().expect("rows") {
             let (table, key, _) = row.expect("a row");
-            found.insert(match StoredKind::of_row(table, &key).expect("a kind") {
+            found.insert(match StoredKind::from_row(table, &key).expect("a kind") {
                 StoredKind::Config => {
-                    StoredKind::of_group(ConfigKey::from_bytes(&key).expect("a key").group())
+                    StoredKind::from_config_group(ConfigKey::from_bytes(&key).expect("a key").group())
                 }
                 kind => kind,
             });
@@ -332,21 +338,23 @@ async fn backups_contain_declared_kinds() {
 
 /// Records what a copy command did with each kind. `report` is the command's complete output.
 async fn record_copy_results(
-    table: &mut Table,
-    copier: Copier,
+    table: &mut ResultTable,
+    copier: CopyOperation,
     way: &'static str,
-    target: &Site,
+    target: &SampleServer,
     namespace: &str,
     report: &str,
 ) {
-    let stays_in_namespace = matches!(copier, Copier::Promote | Copier::Clone) || way == "export zip";
+    let stays_in_namespace =
+        matches!(copier, CopyOperation::Promote | CopyOperation::Clone) || way == "export zip";
     // Lines with `+` list created items, unless they say that something is missing.
     let says = |words: &str| {
         report
             .lines()
             .any(|line| (!line.starts_with('+') || line.contains(": without ")) && line.contains(words))
     };
-    for thing in sample_objects(FIRST).filter(|thing| thing.kind.copy_policy(copier) != CopyPolicy::Internal)
+    for thing in sample_objects(FIRST_SAMPLE_VERSION)
+        .filter(|thing| thing.kind.copy_policy(copier) != CopyPolicy::Internal)
     {
         let kind = thing.kind;
         let other_words = match kind {
@@ -358,7 +366,7 @@ async fn record_copy_results(
         };
         if stays_in_namespace && (kind == StoredKind::Namespace || !kind.is_namespaced()) {
             table.add(kind, way, "no content of a namespace", true);
-        } else if target.has(SampleObject { namespace, ..thing }).await {
+        } else if target.has_object(SampleObject { namespace, ..thing }).await {
             table.add(
                 kind,
                 way,
@@ -376,40 +384,40 @@ async fn record_copy_results(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn copy_commands_copy_or_report_each_kind() {
-    let (source, mut table) = (filled_site().await, Table::default());
-    let folder = tempfile::tempdir().expect("a folder");
-    let (zip, data) = (folder.path().join("a.zip"), folder.path().join("a.data"));
+    let (source, mut table) = (server_with_samples().await, ResultTable::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let (zip, data) = (dir.path().join("a.zip"), dir.path().join("a.data"));
     let (zip, data) = (zip.display(), data.display());
     for (copier, way, export, import) in [
         (
-            Copier::Import,
+            CopyOperation::Import,
             "import nacos",
             String::new(),
             format!("import nacos {}", source.url()),
         ),
         (
-            Copier::Export,
+            CopyOperation::Export,
             "export nacos",
             "export nacos TARGET".to_owned(),
             String::new(),
         ),
         (
-            Copier::Export,
+            CopyOperation::Export,
             "export r-nacos FILE",
             format!("export r-nacos {data}"),
             format!("import r-nacos {data}"),
         ),
         (
-            Copier::Export,
+            CopyOperation::Export,
             "export zip",
-            format!("export zip {zip} -n {SOURCE}"),
-            format!("import zip {zip} -n {SOURCE}"),
+            format!("export zip {zip} -n {SOURCE_NAMESPACE}"),
+            format!("import zip {zip} -n {SOURCE_NAMESPACE}"),
         ),
     ] {
-        let target = Site::open().await;
+        let target = SampleServer::open().await;
         // The exit code is 1 if the target cannot store an item.
-        let run = |site: &Site, arguments: &str| {
-            site.program(&site.admin, arguments, "")
+        let run = |site: &SampleServer, arguments: &str| {
+            site.run_cli(&site.admin, arguments, "")
                 .unwrap_or_else(|text| text)
         };
         let exported = (!export.is_empty()).then(|| run(&source, &export.replace("TARGET", &target.url())));
@@ -419,24 +427,24 @@ async fn copy_commands_copy_or_report_each_kind() {
             copier,
             way,
             &target,
-            SOURCE,
+            SOURCE_NAMESPACE,
             &exported.or(imported).expect("a report"),
         )
         .await;
         target.door.close().await;
     }
 
-    let target = Site::open().await;
-    let follow = format!("follow rnacos {} --namespaces {SOURCE}", source.url());
-    let mut report = target.program(&target.admin, &follow, "").expect("it follows");
-    for thing in
-        sample_objects(FIRST).filter(|thing| thing.kind.copy_policy(Copier::Follow) == CopyPolicy::Copied)
+    let target = SampleServer::open().await;
+    let follow = format!("follow rnacos {} --namespaces {SOURCE_NAMESPACE}", source.url());
+    let mut report = target.run_cli(&target.admin, &follow, "").expect("it follows");
+    for thing in sample_objects(FIRST_SAMPLE_VERSION)
+        .filter(|thing| thing.kind.copy_policy(CopyOperation::Follow) == CopyPolicy::Copied)
     {
-        until(&thing.name(), async || target.has(thing).await).await;
+        wait_until(&thing.name(), async || target.has_object(thing).await).await;
     }
-    report += &until("the status names what is left out", async || {
+    report += &wait_until("the status names what is left out", async || {
         let status = target
-            .program(&target.admin, "follow status", "")
+            .run_cli(&target.admin, "follow status", "")
             .unwrap_or_else(|text| text);
         if status.contains(StoredKind::Webhook.name()) {
             Ok(status)
@@ -447,25 +455,25 @@ async fn copy_commands_copy_or_report_each_kind() {
     .await;
     record_copy_results(
         &mut table,
-        Copier::Follow,
+        CopyOperation::Follow,
         "follow rnacos",
         &target,
-        SOURCE,
+        SOURCE_NAMESPACE,
         &report,
     )
     .await;
     target.door.close().await;
 
     let report = source
-        .program(
+        .run_cli(
             &source.admin,
-            &format!("config promote {SOURCE} promoted --yes"),
+            &format!("config promote {SOURCE_NAMESPACE} promoted --yes"),
             "",
         )
         .expect("promoted");
     record_copy_results(
         &mut table,
-        Copier::Promote,
+        CopyOperation::Promote,
         "promote",
         &source,
         "promoted",
@@ -475,8 +483,8 @@ async fn copy_commands_copy_or_report_each_kind() {
 
     source.add_namespace("cloned").await;
     let list = source
-        .data(&format!(
-            "/v3/admin/cs/config/list?namespaceId={SOURCE}&pageNo=1&pageSize=99"
+        .get_data(&format!(
+            "/v3/admin/cs/config/list?namespaceId={SOURCE_NAMESPACE}&pageNo=1&pageSize=99"
         ))
         .await;
     let chosen = list["pageItems"]
@@ -486,14 +494,22 @@ async fn copy_commands_copy_or_report_each_kind() {
         .map(|config| json!({"cfgId": config["id"]}));
     let clone = "POST /v3/admin/cs/config/clone?namespaceId=cloned&policy=OVERWRITE";
     let report = source
-        .http(
+        .send_http(
             &source.admin,
             clone,
             &json!(chosen.collect::<Vec<_>>()).to_string(),
         )
         .await
         .expect("cloned");
-    record_copy_results(&mut table, Copier::Clone, "clone", &source, "cloned", &report).await;
+    record_copy_results(
+        &mut table,
+        CopyOperation::Clone,
+        "clone",
+        &source,
+        "cloned",
+        &report,
+    )
+    .await;
 
     table.check("kinds_copiers.txt");
     source.door.close().await;

@@ -9,13 +9,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::{Node, output_of};
-use support::wait::until_blocking;
+use support::process::{Node, wait_for_output};
+use support::wait::wait_until_blocking;
 
-const ADMINISTRATOR: &str = "username=nacos&password=Str0ng-and-long-1";
+const ADMIN_CREDENTIALS: &str = "username=nacos&password=Str0ng-and-long-1";
 
 /// A config route that requires authentication.
-const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 
 /// A backup without the token signing secret, created at feature level 2.
 const BACKUP_WITHOUT_SECRET: &str = concat!(
@@ -24,47 +24,47 @@ const BACKUP_WITHOUT_SECRET: &str = concat!(
 );
 
 /// Writes the settings of a server that requires authentication. Returns its HTTP port.
-fn write_settings(folder: &Path) -> u16 {
+fn write_settings(dir: &Path) -> u16 {
     let [http, grpc] = [ports::free(), ports::free()];
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\nRNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=Str0ng-and-long-1\n"
     );
-    fs::write(folder.join("env"), settings).expect("a file");
+    fs::write(dir.join("env"), settings).expect("a file");
     http
 }
 
 /// Starts the server and waits for the first login.
-fn start(folder: &Path, http: u16) -> Node {
-    let node = Node::start(folder, "env", http);
+fn start(dir: &Path, http: u16) -> Node {
+    let node = Node::start(dir, "env", http);
     node.wait_until_ready();
-    until_blocking("the administrator can log in", || {
-        login(&node, ADMINISTRATOR).is_some()
+    wait_until_blocking("the administrator can log in", || {
+        login(&node, ADMIN_CREDENTIALS).is_some()
     });
     node
 }
 
 fn login(node: &Node, who: &str) -> Option<String> {
-    let answer = node.ask("POST", &format!("/nacos/v1/auth/login?{who}"));
+    let answer = node.send_request("POST", &format!("/nacos/v1/auth/login?{who}"));
     let token: Value = serde_json::from_str(&answer.body).ok()?;
     token["accessToken"].as_str().map(str::to_owned)
 }
 
-fn change(node: &Node, token: &str, method: &str, target: &str) {
-    let answer = node.ask_as(token, method, &format!("/nacos{target}"));
+fn send_change_request(node: &Node, token: &str, method: &str, target: &str) {
+    let answer = node.send_request_with_token(token, method, &format!("/nacos{target}"));
     assert_eq!(answer.status, 200, "{method} {target}: {}", answer.body);
 }
 
 /// Creates a user who may read everything, and logs in.
-fn application(node: &Node, admin: &str) -> String {
-    change(
+fn create_reader_and_log_in(node: &Node, admin: &str) -> String {
+    send_change_request(
         node,
         admin,
         "POST",
         "/v1/auth/users?username=shop&password=Long-enough-1",
     );
-    change(node, admin, "POST", "/v1/auth/roles?role=readers&username=shop");
-    change(
+    send_change_request(node, admin, "POST", "/v1/auth/roles?role=readers&username=shop");
+    send_change_request(
         node,
         admin,
         "POST",
@@ -75,8 +75,8 @@ fn application(node: &Node, admin: &str) -> String {
 
 /// Whether the token is accepted. A valid token gets 404, because the config does not exist.
 fn is_token_accepted(node: &Node, token: &str) -> bool {
-    until_blocking("the login is checked", || {
-        let answer = node.ask_as(token, "GET", CONFIG);
+    wait_until_blocking("the login is checked", || {
+        let answer = node.send_request_with_token(token, "GET", CONFIG_PATH);
         match answer.status {
             404 => Some(true),
             403 => Some(false),
@@ -88,13 +88,13 @@ fn is_token_accepted(node: &Node, token: &str) -> bool {
 }
 
 /// Runs a command with the settings of the server, and returns its output.
-fn run(folder: &Path, arguments: &[&str], input: &str) -> String {
+fn run(dir: &Path, arguments: &[&str], input: &str) -> String {
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
     let program = program
         .env_clear()
         .args(["-e", "env"])
         .args(arguments)
-        .current_dir(folder);
+        .current_dir(dir);
     let program = program
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -106,26 +106,26 @@ fn run(folder: &Path, arguments: &[&str], input: &str) -> String {
         .expect("a pipe")
         .write_all(input.as_bytes())
         .expect("it reads");
-    let output = output_of(running);
-    let told = [output.stdout, output.stderr]
+    let output = wait_for_output(running);
+    let reported = [output.stdout, output.stderr]
         .map(|text| String::from_utf8(text).expect("text"))
         .concat();
-    assert!(output.status.success(), "{arguments:?}: {told}");
-    told
+    assert!(output.status.success(), "{arguments:?}: {reported}");
+    reported
 }
 
 #[test]
 fn password_change_revokes_logins_unless_kept() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
-    let http = write_settings(folder);
-    let node = start(folder, http);
-    let admin = login(&node, ADMINISTRATOR).expect("a login");
-    let shop = application(&node, &admin);
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
+    let http = write_settings(dir);
+    let node = start(dir, http);
+    let admin = login(&node, ADMIN_CREDENTIALS).expect("a login");
+    let shop = create_reader_and_log_in(&node, &admin);
 
     // The password is changed by another user, by the user, and by a command.
     let [others, own] = ["/v1/auth/users", "/v3/auth/user"];
-    change(
+    send_change_request(
         &node,
         &admin,
         "PUT",
@@ -133,7 +133,7 @@ fn password_change_revokes_logins_unless_kept() {
     );
     assert!(is_token_accepted(&node, &shop));
     assert_eq!(login(&node, "username=shop&password=Long-enough-1"), None);
-    change(
+    send_change_request(
         &node,
         &shop,
         "PUT",
@@ -148,15 +148,15 @@ fn password_change_revokes_logins_unless_kept() {
         "--keep-logins",
     ];
     // With a byte order mark and CRLF, as PowerShell pipes it.
-    run(folder, &command, "\u{feff}Long-enough-4\r\n");
+    run(dir, &command, "\u{feff}Long-enough-4\r\n");
     let url = format!("http://shop:Long-enough-4@127.0.0.1:{http}");
-    let told = run(folder, &["config", "ls", "--url", &url], "");
-    assert!(!told.contains("Long-enough"), "{told}");
+    let reported = run(dir, &["config", "ls", "--url", &url], "");
+    assert!(!reported.contains("Long-enough"), "{reported}");
     assert!(is_token_accepted(&node, &shop));
     let newest = login(&node, "username=shop&password=Long-enough-4").expect("a login");
     assert!(is_token_accepted(&node, &newest));
 
-    change(
+    send_change_request(
         &node,
         &admin,
         "PUT",
@@ -164,7 +164,7 @@ fn password_change_revokes_logins_unless_kept() {
     );
     assert!(!is_token_accepted(&node, &shop) && !is_token_accepted(&node, &newest));
 
-    let audit = node.ask_as(
+    let audit = node.send_request_with_token(
         &admin,
         "GET",
         "/nacos/v3/console/rnacos/audit?action=user.password",
@@ -179,24 +179,24 @@ fn password_change_revokes_logins_unless_kept() {
 
 #[test]
 fn running_applications_stay_logged_in_after_restore() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
-    let http = write_settings(folder);
-    let node = start(folder, http);
-    let admin = login(&node, ADMINISTRATOR).expect("a login");
-    let shop = application(&node, &admin);
-    run(folder, &["backup", "all.backup"], "");
-    run(folder, &["backup", "public.backup", "--without-secrets"], "");
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
+    let http = write_settings(dir);
+    let node = start(dir, http);
+    let admin = login(&node, ADMIN_CREDENTIALS).expect("a login");
+    let shop = create_reader_and_log_in(&node, &admin);
+    run(dir, &["backup", "all.backup"], "");
+    run(dir, &["backup", "public.backup", "--without-secrets"], "");
     node.stop();
 
-    fs::remove_dir_all(folder.join("db")).expect("it is there");
-    let told = run(folder, &["restore", "all.backup"], "");
-    assert!(!told.contains("log in"), "{told}");
-    let node = start(folder, http);
+    fs::remove_dir_all(dir.join("db")).expect("it is there");
+    let reported = run(dir, &["restore", "all.backup"], "");
+    assert!(!reported.contains("log in"), "{reported}");
+    let node = start(dir, http);
     assert!(is_token_accepted(&node, &shop));
-    let url = format!("http://{}", node.http());
+    let url = format!("http://{}", node.http_address());
     run(
-        folder,
+        dir,
         &[
             "config",
             "ls",
@@ -210,8 +210,8 @@ fn running_applications_stay_logged_in_after_restore() {
         "",
     );
     // The new cluster can revoke the logins of the old one.
-    let admin = login(&node, ADMINISTRATOR).expect("a login");
-    change(
+    let admin = login(&node, ADMIN_CREDENTIALS).expect("a login");
+    send_change_request(
         &node,
         &admin,
         "PUT",
@@ -220,31 +220,31 @@ fn running_applications_stay_logged_in_after_restore() {
     assert!(!is_token_accepted(&node, &shop));
     node.stop();
 
-    fs::remove_dir_all(folder.join("db")).expect("it is there");
-    let told = run(folder, &["restore", "public.backup"], "");
-    assert!(told.contains("rnacos user reset-password NAME"), "{told}");
-    let node = Node::start(folder, "env", http);
+    fs::remove_dir_all(dir.join("db")).expect("it is there");
+    let reported = run(dir, &["restore", "public.backup"], "");
+    assert!(reported.contains("rnacos user reset-password NAME"), "{reported}");
+    let node = Node::start(dir, "env", http);
     node.wait_until_ready();
     assert!(!is_token_accepted(&node, &shop));
-    assert_eq!(login(&node, ADMINISTRATOR), None);
+    assert_eq!(login(&node, ADMIN_CREDENTIALS), None);
     run(
-        folder,
+        dir,
         &["user", "reset-password", "nacos", "--password-stdin"],
         "Str0ng-and-long-1",
     );
-    assert!(login(&node, ADMINISTRATOR).is_some());
+    assert!(login(&node, ADMIN_CREDENTIALS).is_some());
     node.stop();
 }
 
 #[test]
 fn restore_without_secret_explains_next_steps_for_applications() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
-    write_settings(folder);
-    let told = run(folder, &["restore", BACKUP_WITHOUT_SECRET], "");
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
+    write_settings(dir);
+    let reported = run(dir, &["restore", BACKUP_WITHOUT_SECRET], "");
     assert!(
-        told.contains("Restart running applications that use authentication"),
-        "{told}"
+        reported.contains("Restart running applications that use authentication"),
+        "{reported}"
     );
-    assert!(told.contains("RNACOS_TOKEN_SECRET_KEY"), "{told}");
+    assert!(reported.contains("RNACOS_TOKEN_SECRET_KEY"), "{reported}");
 }

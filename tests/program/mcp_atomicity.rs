@@ -7,26 +7,26 @@ use std::time::Duration;
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
 use support::process::Node;
-use support::wait::{TEST_TIMEOUT, until_blocking};
+use support::wait::{TEST_TIMEOUT, wait_until_blocking};
 
 const ROUNDS: u64 = 5;
-const TOOLS: usize = 200;
+const TOOL_COUNT: usize = 200;
 
 /// Builds `PATH?name=value&…`.
-fn target(path: &str, fields: &[(&str, &str)]) -> String {
+fn request_target(path: &str, fields: &[(&str, &str)]) -> String {
     let query = Serializer::new(String::new()).extend_pairs(fields).finish();
     format!("/nacos{path}?{query}")
 }
 
 fn read(node: &Node, path: &str, fields: &[(&str, &str)]) -> Value {
-    let answer = node.ask("GET", &target(path, fields));
+    let answer = node.send_request("GET", &request_target(path, fields));
     assert_eq!(answer.status, 200, "{path}: {}", answer.body);
     serde_json::from_str(&answer.body).expect("JSON")
 }
 
-fn release(node: &Node, name: &str) -> bool {
+fn release_mcp_server(node: &Node, name: &str) -> bool {
     let server = json!({"name": name, "protocol": "stdio", "versionDetail": {"version": "1.0.0"}});
-    let tools: Vec<Value> = (0..TOOLS)
+    let tools: Vec<Value> = (0..TOOL_COUNT)
         .map(|tool| json!({"name": format!("t{tool}")}))
         .collect();
     let (server, tools) = (server.to_string(), json!({"tools": tools}).to_string());
@@ -34,11 +34,11 @@ fn release(node: &Node, name: &str) -> bool {
         ("serverSpecification", server.as_str()),
         ("toolSpecification", tools.as_str()),
     ];
-    let answer = node.try_ask("", "POST", &target("/v3/admin/ai/mcp", &fields));
+    let answer = node.try_send_request("", "POST", &request_target("/v3/admin/ai/mcp", &fields));
     answer.is_some_and(|answer| answer.status == 200)
 }
 
-fn count(node: &Node, group: &str) -> u64 {
+fn count_configs(node: &Node, group: &str) -> u64 {
     let query = [
         ("dataId", ""),
         ("group", group),
@@ -52,17 +52,17 @@ fn count(node: &Node, group: &str) -> u64 {
 
 #[test]
 fn mcp_releases_are_atomic_across_kills() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a folder");
     let mut known = 0;
     for round in 0..ROUNDS {
-        let node = Node::fresh(folder.path());
+        let node = Node::start_fresh(dir.path());
         node.wait_until_ready();
         // Each round starts from the state that the previous kill left.
-        let servers = count(&node, "mcp-server-versions");
+        let servers = count_configs(&node, "mcp-server-versions");
         assert!(servers >= known, "{known} were acknowledged, {servers} are there");
         assert_eq!(
             [servers; 2],
-            ["mcp-server", "mcp-tools"].map(|group| count(&node, group))
+            ["mcp-server", "mcp-tools"].map(|group| count_configs(&node, group))
         );
         let listed = read(
             &node,
@@ -73,17 +73,19 @@ fn mcp_releases_are_atomic_across_kills() {
             let name = server["name"].as_str().expect("a name");
             let whole = read(&node, "/v3/admin/ai/mcp", &[("mcpName", name)]);
             let tools = whole["data"]["toolSpec"]["tools"].as_array().map(Vec::len);
-            assert_eq!(tools, Some(TOOLS), "{name}");
+            assert_eq!(tools, Some(TOOL_COUNT), "{name}");
         }
         // The first release succeeds once the new cluster has raised its feature level.
-        until_blocking("a release succeeds", || release(&node, &format!("s-{round}")));
+        wait_until_blocking("a release succeeds", || {
+            release_mcp_server(&node, &format!("s-{round}"))
+        });
         known = servers + 1;
         let (done, acknowledged) = mpsc::channel();
         thread::scope(|scope| {
             let node = &node;
             scope.spawn(move || {
                 for number in 0.. {
-                    if !release(node, &format!("s-{round}-{number}")) {
+                    if !release_mcp_server(node, &format!("s-{round}-{number}")) {
                         break;
                     }
                     done.send(()).expect("the test counts");

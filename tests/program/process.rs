@@ -7,7 +7,7 @@ use std::process::{Child, Command};
 use tempfile::NamedTempFile;
 
 use support::certificates::{CertificateFiles, CertificateSpec};
-use support::wait::{TEST_TIMEOUT, until_blocking};
+use support::wait::{TEST_TIMEOUT, wait_until_blocking};
 
 /// A running server, which is killed when this is dropped.
 struct Node {
@@ -21,13 +21,13 @@ struct Node {
 
 impl Node {
     fn start(settings: &[(&str, &str)]) -> Node {
-        let folder = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a folder");
         let log = NamedTempFile::new().expect("a log");
         let process = Command::new(env!("CARGO_BIN_EXE_rnacos"))
             .args(["--http-port", "0", "--sdk-host", "127.0.0.1", "--data-dir"])
-            .arg(folder.path())
+            .arg(dir.path())
             .envs(settings.iter().copied())
-            .current_dir(folder.path())
+            .current_dir(dir.path())
             .stderr(log.reopen().expect("a log"))
             .spawn()
             .expect("the server starts");
@@ -36,7 +36,7 @@ impl Node {
             log,
             seen: String::new(),
             http: SocketAddr::from(([127, 0, 0, 1], 0)),
-            _folder: folder,
+            _folder: dir,
         };
         let line = node.wait_for_log("serving http=");
         let address = line.split("http=").nth(1).and_then(|rest| rest.split(' ').next());
@@ -48,7 +48,7 @@ impl Node {
 
     /// Waits for the next log line with this text.
     fn wait_for_log(&mut self, part: &str) -> String {
-        until_blocking(part, || {
+        wait_until_blocking(part, || {
             let has_ended = self.process.try_wait().expect("a status").is_some();
             let log = std::fs::read(self.log.path()).expect("a log");
             let unseen = String::from_utf8_lossy(&log[self.seen.len()..]);
@@ -69,7 +69,7 @@ impl Node {
         socket
     }
 
-    fn ask(&self, method: &str, target: &str) -> String {
+    fn send_request(&self, method: &str, target: &str) -> String {
         let mut socket = self.connect();
         let request = format!("{method} /nacos{target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
         socket.write_all(request.as_bytes()).expect("a request");
@@ -79,9 +79,9 @@ impl Node {
     }
 
     /// Repeats a query until the registry is loaded.
-    fn once_ready(&self, method: &str, target: &str) -> String {
-        until_blocking(target, || {
-            Some(self.ask(method, target)).filter(|answer| !answer.starts_with("HTTP/1.1 503"))
+    fn request_when_ready(&self, method: &str, target: &str) -> String {
+        wait_until_blocking(target, || {
+            Some(self.send_request(method, target)).filter(|answer| !answer.starts_with("HTTP/1.1 503"))
         })
     }
 }
@@ -95,8 +95,8 @@ impl Drop for Node {
 
 #[test]
 fn logged_console_url_is_browsable() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = CertificateFiles::in_directory(folder.path(), "node");
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", CertificateSpec::default());
     let mut secured = files.settings().to_vec();
     secured.push(("RNACOS_HTTP_TLS_REQUIRED", "true".to_owned()));
@@ -132,15 +132,15 @@ fn first_start_has_no_warnings_and_rejected_connections_are_logged() {
 
     // Names that Nacos accepts if its checks are disabled: `订单 a` in the group `组`.
     let name = "serviceName=%E8%AE%A2%E5%8D%95%20a&groupName=%E7%BB%84";
-    let registered = node.ask("POST", &format!("/v1/ns/instance?{name}&ip=10.0.0.1&port=80"));
+    let registered = node.send_request("POST", &format!("/v1/ns/instance?{name}&ip=10.0.0.1&port=80"));
     assert!(registered.ends_with("\r\n\r\nok"), "{registered}");
-    let list = node.once_ready("GET", &format!("/v1/ns/instance/list?{name}"));
+    let list = node.request_when_ready("GET", &format!("/v1/ns/instance/list?{name}"));
     assert!(list.contains("组@@订单 a") && list.contains("10.0.0.1"), "{list}");
 
     let _held: Vec<_> = (0..5).map(|_| node.connect()).collect();
-    let told = node.wait_for_log("rejected HTTP connection");
+    let reported = node.wait_for_log("rejected HTTP connection");
     assert!(
-        told.contains("WARN") && told.contains("RNACOS_HTTP_CONNECTIONS_MAX"),
-        "{told}"
+        reported.contains("WARN") && reported.contains("RNACOS_HTTP_CONNECTIONS_MAX"),
+        "{reported}"
     );
 }

@@ -3,31 +3,31 @@
 use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
-use support::accounts::{post, server_with_auth, token, user};
-use support::process::{output, output_of};
+use support::accounts::{create_user, post, server_with_auth, token};
+use support::process::{output, wait_for_output};
 use support::test_server::TestServer;
 
-const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
-const CONFIGS: &str = "/nacos/v1/cs/configs";
+const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
+const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 /// A server with the config `a`. rita may read it; will and wanda may write it.
-struct Site {
+struct ProposalFixture {
     door: TestServer,
     rita: String,
     will: String,
     wanda: String,
 }
 
-impl Site {
-    async fn open() -> Site {
+impl ProposalFixture {
+    async fn open() -> ProposalFixture {
         let door = server_with_auth().await;
         let admin = token(&door, "nacos").await;
-        let rita = user(&door, &admin, "rita", "public:*:*", "r").await;
-        let will = user(&door, &admin, "will", "public:*:*", "rw").await;
-        let wanda = user(&door, &admin, "wanda", "public:*:*", "rw").await;
+        let rita = create_user(&door, &admin, "rita", "public:*:*", "r").await;
+        let will = create_user(&door, &admin, "will", "public:*:*", "rw").await;
+        let wanda = create_user(&door, &admin, "wanda", "public:*:*", "rw").await;
         let config = "dataId=a&group=DEFAULT_GROUP&content=first&desc=about&schema=s";
-        assert_eq!(post(&door, CONFIGS, config, &admin).await.body, "true");
-        Site {
+        assert_eq!(post(&door, CONFIGS_PATH, config, &admin).await.body, "true");
+        ProposalFixture {
             door,
             rita,
             will,
@@ -36,17 +36,17 @@ impl Site {
     }
 
     /// Opens a proposal, or revises proposal `id`. Returns its ID.
-    async fn save(&self, token: &str, id: Option<u64>, mut change: Value) -> u64 {
+    async fn save_proposal(&self, token: &str, id: Option<u64>, mut change: Value) -> u64 {
         change["groupName"] = "DEFAULT_GROUP".into();
         change["dataId"] = "a".into();
         let revision = id.map_or(0, |id| self.revision(id));
         let body = json!({"id": id, "revision": revision, "changes": [change]}).to_string();
         let request = format!(
-            "POST {PROPOSALS} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\ncontent-type: application/json\r\n\
+            "POST {PROPOSALS_PATH} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\ncontent-type: application/json\r\n\
              content-length: {}\r\n\r\n{body}",
             body.len()
         );
-        let answer: Value = serde_json::from_str(&self.door.raw(request).await.body).expect("JSON");
+        let answer: Value = serde_json::from_str(&self.door.send_raw(request).await.body).expect("JSON");
         answer["data"]["id"]
             .as_u64()
             .unwrap_or_else(|| panic!("{answer}"))
@@ -88,9 +88,11 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn script_does_not_publish_replaced_content() {
-    let site = Site::open().await;
-    let id = site.save(&site.rita, None, json!({"content": "seen"})).await;
-    site.save(&site.rita, Some(id), json!({"content": "unseen"}))
+    let site = ProposalFixture::open().await;
+    let id = site
+        .save_proposal(&site.rita, None, json!({"content": "seen"}))
+        .await;
+    site.save_proposal(&site.rita, Some(id), json!({"content": "unseen"}))
         .await;
     for arguments in [format!("publish {id}"), format!("publish {id} --revision {id}")] {
         assert!(
@@ -109,13 +111,18 @@ async fn script_does_not_publish_replaced_content() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn script_publishes_unchanged_own_or_approved_proposal() {
-    let site = Site::open().await;
-    let id = site.save(&site.rita, None, json!({"content": "unchanged"})).await;
+    let site = ProposalFixture::open().await;
+    let id = site
+        .save_proposal(&site.rita, None, json!({"content": "unchanged"}))
+        .await;
     site.run(&site.will, &format!("publish {id}"));
     assert_eq!(site.published_content(), "unchanged");
 
-    let id = site.save(&site.rita, None, json!({"content": "x"})).await;
-    site.save(&site.will, Some(id), json!({"content": "own"})).await;
+    let id = site
+        .save_proposal(&site.rita, None, json!({"content": "x"}))
+        .await;
+    site.save_proposal(&site.will, Some(id), json!({"content": "own"}))
+        .await;
     assert!(
         !site
             .try_run(&site.wanda, &format!("publish {id}"))
@@ -125,8 +132,10 @@ async fn script_publishes_unchanged_own_or_approved_proposal() {
     site.run(&site.will, &format!("publish {id}"));
     assert_eq!(site.published_content(), "own");
 
-    let id = site.save(&site.rita, None, json!({"content": "x"})).await;
-    site.save(&site.rita, Some(id), json!({"content": "approved"}))
+    let id = site
+        .save_proposal(&site.rita, None, json!({"content": "x"}))
+        .await;
+    site.save_proposal(&site.rita, Some(id), json!({"content": "approved"}))
         .await;
     site.run(
         &site.wanda,
@@ -143,9 +152,11 @@ async fn script_publishes_unchanged_own_or_approved_proposal() {
 async fn terminal_shows_proposal_and_prompts() {
     use std::io::Write as _;
 
-    let site = Site::open().await;
-    let id = site.save(&site.rita, None, json!({"content": "x"})).await;
-    site.save(&site.rita, Some(id), json!({"content": "second"}))
+    let site = ProposalFixture::open().await;
+    let id = site
+        .save_proposal(&site.rita, None, json!({"content": "x"}))
+        .await;
+    site.save_proposal(&site.rita, Some(id), json!({"content": "second"}))
         .await;
     for (answer, live) in [("no\n", "first"), ("yes\n", "second")] {
         let publish = format!("'{}' config publish {id}", env!("CARGO_BIN_EXE_rnacos"));
@@ -158,7 +169,7 @@ async fn terminal_shows_proposal_and_prompts() {
             .expect("it runs");
         let mut input = child.stdin.take().expect("a pipe");
         input.write_all(answer.as_bytes()).expect("written");
-        let shown = output_of(child).stdout;
+        let shown = wait_for_output(child).stdout;
         let shown = String::from_utf8_lossy(&shown);
         assert!(shown.contains("+second"), "{shown}");
         assert_eq!(site.published_content(), live);
@@ -168,7 +179,7 @@ async fn terminal_shows_proposal_and_prompts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_proposal_effects_are_shown() {
-    let site = Site::open().await;
+    let site = ProposalFixture::open().await;
     let attributes = json!({"content": "first", "type": "yaml", "encryptedDataKey": "k", "schema": "s"});
     let variant = json!({"content": "x", "grayName": "b", "grayType": "beta", "grayRuleExp": "10.0.0.7"});
     for (change, lines) in [
@@ -189,7 +200,7 @@ async fn all_proposal_effects_are_shown() {
             &["/a, gray version b\nthe config would be deleted"],
         ),
     ] {
-        let id = site.save(&site.rita, None, change).await;
+        let id = site.save_proposal(&site.rita, None, change).await;
         let shown = site.run(&site.will, &format!("proposals {id}"));
         assert!(
             lines.iter().all(|line| shown.contains(line)) && !shown.contains("schema"),

@@ -15,30 +15,30 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::upgrades::{assert_data_intact, program, start};
-use support::process::{FIXTURES, Node, output, unpack, wait_for_port};
-use support::wait::until_blocking;
+use crate::upgrades::{assert_data_intact, server_command, start};
+use support::process::{Node, RELEASED_FIXTURES_DIR, output, unpack, wait_for_port};
+use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
 const RELEASES: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
 
 /// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
 /// nodes.
-fn assert_opens_intact(folder: &Path, nodes: &[(&str, u16)]) {
+fn assert_opens_intact(dir: &Path, nodes: &[(&str, u16)]) {
     for (_, http) in nodes {
         wait_for_port(*http);
         wait_for_port(*http + 1_000);
     }
     let started: Vec<Node> = nodes
         .iter()
-        .map(|(env_file, http)| Node::start(folder, env_file, *http))
+        .map(|(env_file, http)| Node::start(dir, env_file, *http))
         .collect();
-    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
     for node in &started {
         node.wait_until_ready();
         let different = responses::mismatched_responses(node, stored.as_object().expect("an object"));
-        assert!(different.is_empty(), "of {}: {different:#?}", node.http());
+        assert!(different.is_empty(), "of {}: {different:#?}", node.http_address());
     }
     for node in started {
         node.stop();
@@ -62,21 +62,21 @@ fn killed_cluster_of_each_release_opens_intact() {
 
 /// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
-fn backups_of_levels_3_and_4_restore_intact() {
+fn backups_of_feature_levels_3_and_4_restore_intact() {
     assert_restores_intact("c6013ff", "level-3.backup");
     assert_restores_intact("f9e5643", "level-4.backup");
 }
 
 fn assert_restores_intact(release: &str, backup: &str) {
     let unpacked = unpack(release);
-    let folder = unpacked.path().join("one");
-    fs::remove_dir_all(folder.join("db1")).expect("the folder of the node");
-    let (mut restore, _) = program(&folder, &[]);
+    let dir = unpacked.path().join("one");
+    fs::remove_dir_all(dir.join("db1")).expect("the folder of the node");
+    let (mut restore, _) = server_command(&dir, &[]);
     let restored = output(restore.args(["restore", backup]));
     assert!(restored.status.success(), "{restored:?}");
     // A restored cluster takes no action by itself: its webhooks are disabled, and its proposals are no longer
     // scheduled.
-    let file = folder.join("answers.json");
+    let file = dir.join("answers.json");
     let mut stored: Value = serde_json::from_slice(&fs::read(&file).expect("answers")).expect("JSON");
     for webhook in stored["level 3 webhooks"][1].as_array_mut().expect("webhooks") {
         webhook["isOn"] = false.into();
@@ -93,19 +93,19 @@ fn assert_restores_intact(release: &str, backup: &str) {
         }
     }
     fs::write(&file, stored.to_string()).expect("a file");
-    let node = start(&folder, &[]);
-    assert_data_intact(&node, &folder);
+    let node = start(&dir, &[]);
+    assert_data_intact(&node, &dir);
     node.stop();
 }
 
-fn surfaces() -> impl Iterator<Item = Value> {
+fn released_api_surfaces() -> impl Iterator<Item = Value> {
     RELEASES.iter().map(|release| {
-        let file = PathBuf::from(FIXTURES).join(format!("{release}.surface.json"));
+        let file = PathBuf::from(RELEASED_FIXTURES_DIR).join(format!("{release}.surface.json"));
         serde_json::from_str(&fs::read_to_string(file).expect("the surface")).expect("JSON")
     })
 }
 
-fn words(value: &Value) -> impl Iterator<Item = &str> {
+fn json_strings(value: &Value) -> impl Iterator<Item = &str> {
     let list = value.as_array().expect("a list");
     list.iter().map(|word| word.as_str().expect("a word"))
 }
@@ -117,11 +117,11 @@ fn released_settings_and_flags_still_exist() {
         output(program.args(arguments).arg("--help"))
     };
     let all = String::from_utf8(help(&[]).stdout).expect("text");
-    let surfaces: Vec<Value> = surfaces().collect();
+    let surfaces: Vec<Value> = released_api_surfaces().collect();
     let mut commands: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for surface in &surfaces {
         for (command, names) in surface["names"].as_object().expect("an object") {
-            commands.entry(command).or_default().extend(words(names));
+            commands.entry(command).or_default().extend(json_strings(names));
         }
     }
     for (command, names) in commands {
@@ -152,8 +152,8 @@ fn released_settings_and_flags_still_exist() {
 fn released_metrics_still_exist() {
     let families = engine::metrics::names::FAMILIES;
     let there: BTreeSet<_> = families.iter().map(|family| family.name).collect();
-    for surface in surfaces() {
-        let missing: Vec<_> = words(&surface["metrics"])
+    for surface in released_api_surfaces() {
+        let missing: Vec<_> = json_strings(&surface["metrics"])
             .filter(|name| !there.contains(name))
             .collect();
         assert!(missing.is_empty(), "gone: {missing:?}");
@@ -161,16 +161,16 @@ fn released_metrics_still_exist() {
 }
 
 /// Routes whose status was wrong in a release, with the correct status and the reason.
-const CORRECTED: [(&str, &str, u64); 0] = [];
+const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
 fn assert_route_statuses(surface: &Value) {
-    let folder = TempDir::new().expect("a folder");
-    let node = Node::fresh(folder.path());
+    let dir = TempDir::new().expect("a folder");
+    let node = Node::start_fresh(dir.path());
     node.wait_until_ready();
     // A new cluster has no users until it has reached the feature level that they need.
-    until_blocking("there can be users", || {
-        node.ask("GET", "/nacos/v1/auth/users").status != 503
+    wait_until_blocking("there can be users", || {
+        node.send_request("GET", "/nacos/v1/auth/users").status != 503
     });
     let mut different = Vec::new();
     for route in surface["routes"].as_array().expect("a list") {
@@ -178,12 +178,12 @@ fn assert_route_statuses(surface: &Value) {
         // Routes that move clients to other nodes were not recorded.
         let Some(status) = route[2].as_u64() else { continue };
         let (method, path) = (text(0), text(1));
-        let corrected = CORRECTED
+        let corrected = CORRECTED_ROUTE_STATUSES
             .iter()
             .find(|(verb, place, _)| (*verb, *place) == (method, path));
         let status = corrected.map_or(status, |(_, _, right)| *right);
         let prefix = if path.starts_with("/v") { "/nacos" } else { "" };
-        let answer = node.ask(method, &format!("{prefix}{}", path.replace("{key}", "x")));
+        let answer = node.send_request(method, &format!("{prefix}{}", path.replace("{key}", "x")));
         if u64::from(answer.status) != status {
             different.push(format!("{method} {path}: {}, was {status}", answer.status));
         }
@@ -194,7 +194,7 @@ fn assert_route_statuses(surface: &Value) {
 
 #[test]
 fn released_routes_keep_their_status() {
-    for surface in surfaces() {
+    for surface in released_api_surfaces() {
         assert_route_statuses(&surface);
     }
 }

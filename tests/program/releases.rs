@@ -31,7 +31,7 @@ impl Operator<'_> {
     }
 
     #[track_caller]
-    fn json(&self, arguments: &str) -> Value {
+    fn run_json(&self, arguments: &str) -> Value {
         serde_json::from_str(&self.run(&format!("{arguments} --json"))).expect("JSON")
     }
 
@@ -41,23 +41,23 @@ impl Operator<'_> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_command_supports_every_publish_route() {
-    let (door, folder) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
-    let token = token(&door, "nacos").await;
+async fn every_command_supports_every_publish_mode() {
+    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
+    let token = token(&server, "nacos").await;
     post(
-        &door,
+        &server,
         "/nacos/v1/auth/roles",
         "role=ROLE_EMERGENCY&username=nacos",
         &token,
     )
     .await;
     let me = Operator {
-        door: &door,
+        door: &server,
         token: &token,
-        folder: folder.path(),
+        folder: dir.path(),
     };
     for text in ["old", "new"] {
-        std::fs::write(folder.path().join(text), text).expect("a file");
+        std::fs::write(dir.path().join(text), text).expect("a file");
     }
     for command in [
         "namespace add prod",
@@ -69,7 +69,7 @@ async fn every_command_supports_every_publish_route() {
     ] {
         me.run(command);
     }
-    let version = me.json("config history a -n prod")[0]["id"].take();
+    let version = me.run_json("config history a -n prod")[0]["id"].take();
     let commands = [
         ("config put a old -n prod".to_owned(), "old"),
         (
@@ -87,7 +87,7 @@ async fn every_command_supports_every_publish_route() {
         ("config rm a -n prod".to_owned(), ""),
     ];
     for (command, after) in commands {
-        let id = me.json("config put a new -n prod -m again --emergency test")["release"].to_string();
+        let id = me.run_json("config put a new -n prod -m again --emergency test")["release"].to_string();
         let command = command.replace("ID", &id);
         for refused in [command.clone(), format!("{command} --dry-run")] {
             let output = me.try_run(&refused);
@@ -100,32 +100,32 @@ async fn every_command_supports_every_publish_route() {
         me.run(&format!("{command} --dry-run --emergency fire"));
         me.run(&format!("{command} --dry-run --propose"));
         for later in ["--propose", "--at 2096-01-01T02:00+08:00"] {
-            let number = me.json(&format!("{command} {later}"))["proposal"].take();
+            let number = me.run_json(&format!("{command} {later}"))["proposal"].take();
             me.run(&format!("config withdraw {number}"));
         }
         assert_eq!(me.published_content(), "new", "{command}");
         me.run(&format!("{command} --emergency fire"));
         assert_eq!(me.published_content(), after, "{command}");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn promotion_is_one_release_including_prompts() {
-    let (door, folder) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
-    let token = token(&door, "nacos").await;
+    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
+    let token = token(&server, "nacos").await;
     let me = Operator {
-        door: &door,
+        door: &server,
         token: &token,
-        folder: folder.path(),
+        folder: dir.path(),
     };
     let mut release = Value::Null;
     for text in ["old", "new"] {
-        std::fs::write(folder.path().join(text), text).expect("a file");
+        std::fs::write(dir.path().join(text), text).expect("a file");
         for command in ["config put a", "prompt put greet", "prompt put part"] {
             me.run(&format!("{command} {text}"));
         }
-        release = me.json("config promote public prod --yes")["release"].take();
+        release = me.run_json("config promote public prod --yes")["release"].take();
     }
     assert_eq!(me.run("prompt get part -n prod").trim(), "new");
     me.run(&format!("config undo --yes --release {release}"));
@@ -133,5 +133,5 @@ async fn promotion_is_one_release_including_prompts() {
         assert_eq!(me.run(&format!("prompt get {prompt} -n prod")).trim(), "old");
     }
     assert_eq!(me.published_content(), "old");
-    door.close().await;
+    server.close().await;
 }

@@ -5,20 +5,21 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use support::process::{Node, output, program};
-use support::wait::until_blocking;
+use support::process::{Node, binary_path, output};
+use support::wait::wait_until_blocking;
 
-const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
+const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
 
 /// Creates a stopped node with one config. Returns its HTTP port.
-fn with_config(directory: &Path) -> u16 {
-    let node = Node::fresh(directory);
+fn create_stopped_node_with_config(directory: &Path) -> u16 {
+    let node = Node::start_fresh(directory);
     node.wait_until_ready();
     assert_eq!(
-        node.ask("POST", &format!("{CONFIG}&content=precious")).body,
+        node.send_request("POST", &format!("{CONFIG_PATH}&content=precious"))
+            .body,
         "true"
     );
-    let port = node.http().port();
+    let port = node.http_address().port();
     node.stop();
     port
 }
@@ -31,7 +32,7 @@ fn start(directory: &Path, port: u16) -> Node {
 
 fn run(directory: &Path, arguments: &[&str]) -> Output {
     output(
-        Command::new(program())
+        Command::new(binary_path())
             .env_clear()
             .current_dir(directory)
             .args(["-e", "env"])
@@ -50,19 +51,25 @@ fn backups(directory: &Path) -> Vec<PathBuf> {
 #[test]
 fn node_without_log_and_membership_keeps_state() {
     let directory = tempfile::tempdir().unwrap();
-    let (directory, port) = (directory.path(), with_config(directory.path()));
+    let (directory, port) = (
+        directory.path(),
+        create_stopped_node_with_config(directory.path()),
+    );
     fs::remove_dir_all(directory.join("db/wal")).unwrap();
     fs::remove_file(directory.join("db/members")).unwrap();
     let accepted = run(directory, &["recover", "accept-loss", "--yes"]);
     assert!(accepted.status.success(), "{accepted:?}");
-    assert_eq!(start(directory, port).ask("GET", CONFIG).body, "precious");
+    assert_eq!(
+        start(directory, port).send_request("GET", CONFIG_PATH).body,
+        "precious"
+    );
 }
 
 #[test]
 fn recover_fails_if_node_would_be_empty() {
     for (repair, reason) in [("accept-loss", "EMPTY"), ("force-single", "nothing was changed")] {
         let directory = tempfile::tempdir().unwrap();
-        with_config(directory.path());
+        create_stopped_node_with_config(directory.path());
         for name in ["db/wal", "db/state", "db/snapshots"] {
             fs::remove_dir_all(directory.path().join(name)).unwrap();
         }
@@ -78,7 +85,10 @@ fn recover_fails_if_node_would_be_empty() {
 #[test]
 fn new_cluster_keeps_backups_of_lost_cluster() {
     let directory = tempfile::tempdir().unwrap();
-    let (directory, port) = (directory.path(), with_config(directory.path()));
+    let (directory, port) = (
+        directory.path(),
+        create_stopped_node_with_config(directory.path()),
+    );
     let mut settings = OpenOptions::new()
         .append(true)
         .open(directory.join("env"))
@@ -86,8 +96,8 @@ fn new_cluster_keeps_backups_of_lost_cluster() {
     writeln!(settings, "RNACOS_BACKUP_DIR=backups\nRNACOS_BACKUP_KEEP=1").unwrap();
     let back_up = || {
         let node = start(directory, port);
-        until_blocking("a backup is complete", || {
-            let metrics = node.ask("GET", "/metrics").body;
+        wait_until_blocking("a backup is complete", || {
+            let metrics = node.send_request("GET", "/metrics").body;
             let time = metrics
                 .lines()
                 .find_map(|line| line.strip_prefix("rnacos_backup_last_success_timestamp_seconds "));

@@ -6,107 +6,114 @@ use std::process::{Command, Output};
 
 use support::ports;
 use support::process::{Node, output};
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
 const PASSWORD: &str = "password-of-the-administrator";
-const IN_URL: &str = "password-in-the-url";
+const PASSWORD_IN_URL: &str = "password-in-the-url";
 const WEBHOOK_TOKEN: &str = "token-of-the-chat";
 const WEBHOOK_SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS13ZWJob29rLTEyMzQ1Njc4";
 
 /// Starts a node that requires authentication, with its log in the file `log`.
 fn start() -> (TempDir, Node) {
-    let (folder, http) = (TempDir::new().expect("a folder"), ports::free());
+    let (dir, http) = (TempDir::new().expect("a folder"), ports::free());
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
     );
-    fs::write(folder.path().join("env"), settings).expect("a file");
-    let node = Node::run(command(folder.path()), http, &folder.path().join("log"));
+    fs::write(dir.path().join("env"), settings).expect("a file");
+    let node = Node::run(command(dir.path()), http, &dir.path().join("log"));
     node.wait_until_ready();
-    until_blocking("the administrator exists", || {
+    wait_until_blocking("the administrator exists", || {
         let login = format!("/nacos/v1/auth/login?username=nacos&password={PASSWORD}");
-        node.ask("POST", &login).body.contains("\"globalAdmin\":true")
+        node.send_request("POST", &login)
+            .body
+            .contains("\"globalAdmin\":true")
     });
-    (folder, node)
+    (dir, node)
 }
 
-fn command(folder: &Path) -> Command {
+fn command(dir: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    command.env_clear().args(["-e", "env"]).current_dir(folder);
+    command.env_clear().args(["-e", "env"]).current_dir(dir);
     command
 }
 
 /// Standard output and standard error.
-fn printed(output: &Output) -> String {
+fn combined_output(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 
 #[track_caller]
-fn run(folder: &Path, arguments: &str) -> String {
-    let output = output(command(folder).args(arguments.split(' ')));
-    assert!(output.status.success(), "{arguments}: {}", printed(&output));
-    printed(&output)
+fn run(dir: &Path, arguments: &str) -> String {
+    let output = output(command(dir).args(arguments.split(' ')));
+    assert!(
+        output.status.success(),
+        "{arguments}: {}",
+        combined_output(&output)
+    );
+    combined_output(&output)
 }
 
-fn text(file: &Path) -> String {
+fn read_file_as_string(file: &Path) -> String {
     String::from_utf8_lossy(&fs::read(file).expect("a file")).into_owned()
 }
 
 #[test]
 fn second_site_leaks_no_secret() {
-    let ((_main_folder, main), (folder, second)) = (start(), start());
-    let folder = folder.path();
-    let published = main.ask(
+    let ((_main_folder, main), (dir, second)) = (start(), start());
+    let dir = dir.path();
+    let published = main.send_request(
         "POST",
         "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP&content=1",
     );
     assert_eq!(published.body, "true");
     run(
-        folder,
+        dir,
         &format!(
             "webhook add http://{}/{WEBHOOK_TOKEN} --secret {WEBHOOK_SECRET}",
-            main.http()
+            main.http_address()
         ),
     );
     // Sent over HTTP, because the command would strip the credentials itself.
     let follow = format!(
-        "/nacos/v3/console/rnacos/follow?url=http://nacos:{IN_URL}@{}&readOnly=true&namespaces=public\
+        "/nacos/v3/console/rnacos/follow?url=http://nacos:{PASSWORD_IN_URL}@{}&readOnly=true&namespaces=public\
          &username=nacos&password={PASSWORD}",
-        main.http()
+        main.http_address()
     );
-    assert_eq!(second.ask("POST", &follow).status, 200);
+    assert_eq!(second.send_request("POST", &follow).status, 200);
     let again = format!(
-        "follow rnacos http://nacos:{IN_URL}@{} --namespaces public --remote-user nacos --remote-password {PASSWORD}",
-        main.http()
+        "follow rnacos http://nacos:{PASSWORD_IN_URL}@{} --namespaces public --remote-user nacos --remote-password {PASSWORD}",
+        main.http_address()
     );
-    let mut shown = run(folder, &again);
-    until_blocking("the config is copied", || {
+    let mut shown = run(dir, &again);
+    wait_until_blocking("the config is copied", || {
         second
-            .ask("GET", "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP")
+            .send_request("GET", "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP")
             .body
             == "1"
     });
-    shown += &run(folder, "follow status --json");
-    shown += &run(folder, "config history a");
-    shown += &text(&folder.join("log"));
+    shown += &run(dir, "follow status --json");
+    shown += &run(dir, "config history a");
+    shown += &read_file_as_string(&dir.join("log"));
     assert!(
-        shown.contains(&format!("copied from http://{}", main.http())) && !shown.contains(IN_URL),
+        shown.contains(&format!("copied from http://{}", main.http_address()))
+            && !shown.contains(PASSWORD_IN_URL),
         "{shown}"
     );
 
     let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$10$"];
-    assert!(run(folder, "backup whole").contains("store it securely"));
-    let whole = text(&folder.join("whole"));
+    assert!(run(dir, "backup whole").contains("store it securely"));
+    let whole = read_file_as_string(&dir.join("whole"));
     assert_eq!(secrets.map(|secret| whole.contains(secret)), [true; 4]);
-    assert!(!whole.contains(IN_URL));
+    assert!(!whole.contains(PASSWORD_IN_URL));
     let login = format!("username=nacos&password={PASSWORD}");
-    let download = second.ask("GET", &format!("/nacos/v3/console/rnacos/backup?users=0&{login}"));
+    let download = second.send_request("GET", &format!("/nacos/v3/console/rnacos/backup?users=0&{login}"));
     let mut for_others = vec![download.body];
     for option in ["without-users", "without-secrets"] {
-        let said = run(folder, &format!("backup {option} --{option}"));
-        assert!(said.contains("passwords stored in configs"), "{said}");
-        for_others.push(text(&folder.join(option)));
+        let output = run(dir, &format!("backup {option} --{option}"));
+        assert!(output.contains("passwords stored in configs"), "{output}");
+        for_others.push(read_file_as_string(&dir.join(option)));
     }
     for backup in for_others {
         assert!(backup.contains("copied from"));
@@ -116,11 +123,11 @@ fn second_site_leaks_no_secret() {
 
 #[test]
 fn errors_and_help_do_not_echo_credentials() {
-    let (folder, _node) = start();
+    let (dir, _node) = start();
     let nobody = format!("127.0.0.1:{}", ports::free());
     for url in [
-        format!("http://ann:{IN_URL}@{nobody}"),
-        format!("ftp://ann:{IN_URL}@{nobody}"),
+        format!("http://ann:{PASSWORD_IN_URL}@{nobody}"),
+        format!("ftp://ann:{PASSWORD_IN_URL}@{nobody}"),
     ] {
         for arguments in [
             format!("follow nacos {url}"),
@@ -132,19 +139,22 @@ fn errors_and_help_do_not_echo_credentials() {
             format!("config get a --url {url}"),
             format!("--http-proxy {url} --oidc-issuer {url} --ldap-url {url} --print-settings"),
         ] {
-            let output = output(command(folder.path()).args(arguments.split(' ')));
-            let said = printed(&output);
+            let output = output(command(dir.path()).args(arguments.split(' ')));
+            let printed = combined_output(&output);
             assert!(
-                !output.status.success() && !said.contains(IN_URL),
-                "{arguments}: {said}"
+                !output.status.success() && !printed.contains(PASSWORD_IN_URL),
+                "{arguments}: {printed}"
             );
         }
         let help = output(
-            command(folder.path())
+            command(dir.path())
                 .env("RNACOS_URL", &url)
                 .args(["config", "get", "--help"]),
         );
-        let help = printed(&help);
-        assert!(help.contains("RNACOS_URL") && !help.contains(IN_URL), "{help}");
+        let help = combined_output(&help);
+        assert!(
+            help.contains("RNACOS_URL") && !help.contains(PASSWORD_IN_URL),
+            "{help}"
+        );
     }
 }

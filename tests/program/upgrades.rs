@@ -17,10 +17,10 @@ const RELEASE: &str = "3f045f5";
 const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 
 /// The program with the settings of the recorded node, other ports and a changed environment.
-pub(crate) fn program(folder: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
+pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
     let [http, grpc] = [ports::free(), ports::free()];
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    program.env_clear().args(["-e", "env1"]).current_dir(folder);
+    program.env_clear().args(["-e", "env1"]).current_dir(dir);
     program.env("RNACOS_HTTP_PORT", http.to_string());
     program.env("RNACOS_GRPC_PORT", grpc.to_string());
     program.env("RNACOS_HTTP_CONSOLE_PORT", "0");
@@ -29,67 +29,67 @@ pub(crate) fn program(folder: &Path, environment: &[(&str, &str)]) -> (Command, 
     (program, http)
 }
 
-pub(crate) fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
-    let (program, http) = program(folder, environment);
-    let node = Node::run(program, http, &folder.join("log"));
+pub(crate) fn start(dir: &Path, environment: &[(&str, &str)]) -> Node {
+    let (program, http) = server_command(dir, environment);
+    let node = Node::run(program, http, &dir.join("log"));
     node.wait_until_ready();
     node
 }
 
 /// Starts a server that must fail to start. Returns the error message.
-fn start_error(folder: &Path, environment: &[(&str, &str)]) -> String {
-    let output = output(&mut program(folder, environment).0);
+fn start_error(dir: &Path, environment: &[(&str, &str)]) -> String {
+    let output = output(&mut server_command(dir, environment).0);
     assert!(!output.status.success(), "it must not start");
     String::from_utf8(output.stderr).expect("text")
 }
 
-pub(crate) fn assert_data_intact(node: &Node, folder: &Path) {
-    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+pub(crate) fn assert_data_intact(node: &Node, dir: &Path) {
+    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
     let different = responses::mismatched_responses(node, stored.as_object().expect("an object"));
     assert!(different.is_empty(), "{different:#?}");
 }
 
-fn log(folder: &Path) -> String {
-    fs::read_to_string(folder.join("log")).expect("a log")
+fn read_log(dir: &Path) -> String {
+    fs::read_to_string(dir.join("log")).expect("a log")
 }
 
 #[test]
 fn directory_with_quotes_in_name_stays_in_use() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
-    fs::rename(folder.join("db1"), folder.join("\"db1\"")).expect("a name");
+    let dir = unpacked.path().join("one");
+    fs::rename(dir.join("db1"), dir.join("\"db1\"")).expect("a name");
     let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
-    let node = start(&folder, &quoted);
-    assert_data_intact(&node, &folder);
+    let node = start(&dir, &quoted);
+    assert_data_intact(&node, &dir);
     node.stop();
-    assert!(!folder.join("db1").exists());
+    assert!(!dir.join("db1").exists());
 
     // The warning contains the commands that move the data.
-    let log = log(&folder);
+    let log = read_log(&dir);
     let (_, commands) = log.split_once("run `").expect("a warning");
     let (commands, _) = commands.split_once('`').expect("commands");
     let mut shell = Command::new("sh");
-    let moved = shell.args(["-ec", commands]).current_dir(&folder).status();
+    let moved = shell.args(["-ec", commands]).current_dir(&dir).status();
     assert!(moved.expect("a shell").success(), "{commands}");
-    let node = start(&folder, &quoted);
-    assert_data_intact(&node, &folder);
+    let node = start(&dir, &quoted);
+    assert_data_intact(&node, &dir);
     node.stop();
-    assert!(folder.join("db1").join("FORMAT").exists());
-    assert!(!folder.join("\"db1\"").exists());
+    assert!(dir.join("db1").join("FORMAT").exists());
+    assert!(!dir.join("\"db1\"").exists());
 }
 
 #[test]
 fn data_next_to_quoted_directory_stays_in_use() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
-    let other = folder.join("\"db1\"");
+    let dir = unpacked.path().join("one");
+    let other = dir.join("\"db1\"");
     fs::create_dir(&other).expect("a folder");
-    fs::copy(folder.join("db1/FORMAT"), other.join("FORMAT")).expect("a file");
-    let node = start(&folder, &[("RNACOS_DATA_DIR", "\"db1\"")]);
-    assert_data_intact(&node, &folder);
+    fs::copy(dir.join("db1/FORMAT"), other.join("FORMAT")).expect("a file");
+    let node = start(&dir, &[("RNACOS_DATA_DIR", "\"db1\"")]);
+    assert_data_intact(&node, &dir);
     node.stop();
-    assert!(log(&folder).contains("That data is not used"));
+    assert!(read_log(&dir).contains("That data is not used"));
 }
 
 /// The first node gets its token from the environment, with quotes. The others treat the quotes as part of the token,
@@ -97,46 +97,46 @@ fn data_next_to_quoted_directory_stays_in_use() {
 #[test]
 fn nodes_with_quoted_cluster_token_interoperate() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("three");
+    let dir = unpacked.path().join("three");
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
     for (file, http) in nodes {
         wait_for_port(http);
         wait_for_port(http + 1_000);
-        let text = fs::read_to_string(folder.join(file)).expect("settings");
+        let text = fs::read_to_string(dir.join(file)).expect("settings");
         let quoted = text.replace(CLUSTER_TOKEN, &format!("'\"{CLUSTER_TOKEN}\"'"));
         assert_ne!(text, quoted);
-        fs::write(folder.join(file), quoted).expect("settings");
+        fs::write(dir.join(file), quoted).expect("settings");
     }
     let started = nodes.map(|(file, http)| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        program.env_clear().args(["-e", file]).current_dir(&folder);
+        program.env_clear().args(["-e", file]).current_dir(&dir);
         if file == "env1" {
             program.env("RNACOS_CLUSTER_TOKEN", format!("\"{CLUSTER_TOKEN}\""));
         }
-        Node::run(program, http, &folder.join("log"))
+        Node::run(program, http, &dir.join("log"))
     });
     for node in &started {
         node.wait_until_ready();
-        assert_data_intact(node, &folder);
+        assert_data_intact(node, &dir);
     }
     started.into_iter().for_each(Node::stop);
 }
 
 #[test]
-fn secrets_keep_quotes_if_invalid_without() {
+fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
+    let dir = unpacked.path().join("one");
     // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
     let environment = [
         ("RNACOS_CLUSTER_TOKEN", "\"abcdef\""),
         ("RNACOS_SERVER_IDENTITY_KEY", "\"serverIdentity\""),
         ("RNACOS_SERVER_IDENTITY_VALUE", "\"security\""),
     ];
-    let node = start(&folder, &environment);
-    assert_data_intact(&node, &folder);
+    let node = start(&dir, &environment);
+    assert_data_intact(&node, &dir);
     node.stop();
     let empty = [("RNACOS_DATA_DIR", "new")];
-    let reason = start_error(&folder, &[&environment[..], &empty[..]].concat());
+    let reason = start_error(&dir, &[&environment[..], &empty[..]].concat());
     assert!(
         reason.contains("RNACOS_CLUSTER_TOKEN") && reason.contains("RNACOS_SERVER_IDENTITY_VALUE"),
         "{reason}"
@@ -146,52 +146,53 @@ fn secrets_keep_quotes_if_invalid_without() {
 #[test]
 fn password_stored_with_quotes_keeps_quotes() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
-    let node = start(&folder, &[]);
-    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let dir = unpacked.path().join("one");
+    let node = start(&dir, &[]);
+    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
     let login = |node: &Node, password: &str| {
         let target = format!("/nacos/v1/auth/users/login?username=nacos&password={password}");
-        node.ask("POST", &target)
+        node.send_request("POST", &target)
     };
     let answer = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
     let answer: Value = serde_json::from_str(&answer.body).expect("a token");
     let target = "/nacos/v1/auth/users?username=nacos&newPassword=%22Long-enough-1%22";
-    let changed = node.ask_as(answer["accessToken"].as_str().expect("a token"), "PUT", target);
+    let changed =
+        node.send_request_with_token(answer["accessToken"].as_str().expect("a token"), "PUT", target);
     assert_eq!(changed.status, 200, "{}", changed.body);
     node.stop();
 
-    let node = start(&folder, &[("RNACOS_INIT_ADMIN_PASSWORD", "\"Long-enough-1\"")]);
+    let node = start(&dir, &[("RNACOS_INIT_ADMIN_PASSWORD", "\"Long-enough-1\"")]);
     assert_eq!(login(&node, "%22Long-enough-1%22").status, 200);
     assert_eq!(login(&node, "Long-enough-1").status, 403);
     // Commands in the same container get the same environment.
     let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    let url = format!("\"http://{}\"", node.http());
+    let url = format!("\"http://{}\"", node.http_address());
     let command = command.env_clear().args(["config", "ls"]).env("RNACOS_URL", url);
     let command = command
         .env("RNACOS_USER", "\"nacos\"")
         .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
     assert!(output(command).status.success());
     node.stop();
-    assert!(log(&folder).contains("the password of nacos starts and ends with a quote"));
+    assert!(read_log(&dir).contains("the password of nacos starts and ends with a quote"));
 }
 
 #[test]
 fn nacos_auth_variables_stop_only_new_clusters() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
+    let dir = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
     // variables.
-    let file = folder.join("env1");
+    let file = dir.join("env1");
     let text = fs::read_to_string(&file).expect("settings");
     fs::write(&file, text.replace("RNACOS_ENABLE_OPEN_API_AUTH=true\n", "")).expect("settings");
     let environment = [("NACOS_AUTH_ENABLE", "\"true\"")];
-    let reason = start_error(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     let sentence = "NACOS_AUTH_ENABLE=true has no effect: set RNACOS_ENABLE_OPEN_API_AUTH=true";
     assert!(reason.contains(sentence), "{reason}");
 
     for _ in 0..2 {
-        let (mut program, http) = program(&folder, &environment);
+        let (mut program, http) = server_command(&dir, &environment);
         program.env("RUST_LOG", "warn");
         let address = program
             .get_envs()
@@ -200,31 +201,31 @@ fn nacos_auth_variables_stop_only_new_clusters() {
             .and_then(|(_, value)| value?.to_str())
             .expect("an address")
             .to_owned();
-        let node = Node::run(program, http, &folder.join("log"));
+        let node = Node::run(program, http, &dir.join("log"));
         node.wait_until_ready();
         let mut status = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         let status = status
             .env_clear()
             .args(["-e", "env1", "cluster", "status", "--at", &address]);
-        let status = output(status.current_dir(&folder)).stdout;
+        let status = output(status.current_dir(&dir)).stdout;
         let status = String::from_utf8(status).expect("text");
         assert!(status.contains(sentence), "{status}");
         node.stop();
-        assert!(log(&folder).contains(sentence));
+        assert!(read_log(&dir).contains(sentence));
     }
 }
 
 #[test]
 fn v1_namespace_parameter_is_fallback_in_v3() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
-    let node = start(&folder, &[]);
-    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let dir = unpacked.path().join("one");
+    let node = start(&dir, &[]);
+    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
     let token = stored["administrator"][1].as_str().expect("a token");
     let config = "dataId=app-1.properties&groupName=DEFAULT_GROUP&tenant=team-a";
     for path in ["/v3/client/cs/config", "/v3/admin/cs/config"] {
-        let answer = node.ask_as(token, "GET", &format!("/nacos{path}?{config}"));
+        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
         let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
         assert_eq!(answer["data"]["content"], stored["config team-a/1"][1], "{path}");
     }
@@ -234,13 +235,13 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
 #[test]
 fn never_usable_password_does_not_block_access() {
     let unpacked = unpack(RELEASE);
-    let folder = unpacked.path().join("one");
+    let dir = unpacked.path().join("one");
     let long = "x".repeat(73);
     let environment = [("RNACOS_INIT_ADMIN_PASSWORD", long.as_str())];
-    let node = start(&folder, &environment);
-    assert_data_intact(&node, &folder);
+    let node = start(&dir, &environment);
+    assert_data_intact(&node, &dir);
     node.stop();
-    assert!(log(&folder).contains("RNACOS_INIT_ADMIN_PASSWORD has no effect"));
-    let reason = start_error(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    assert!(read_log(&dir).contains("RNACOS_INIT_ADMIN_PASSWORD has no effect"));
+    let reason = start_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     assert!(reason.contains("longer than 72 bytes"), "{reason}");
 }

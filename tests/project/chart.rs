@@ -24,12 +24,12 @@ fn plain_manifest_matches_chart_output() {
          REWRITE=1 cargo test --workspace --test project chart"
     );
     if std::env::var_os("REWRITE").is_some()
-        && let Some(objects) = rendered()
+        && let Some(objects) = render_chart()
     {
-        return write(MANIFEST, &with_header(&objects));
+        return write(MANIFEST, &prepend_header(&objects));
     }
     let objects = manifest.find("---\n").map_or("", |start| &manifest[start..]);
-    assert!(manifest == with_header(objects), "{advice}");
+    assert!(manifest == prepend_header(objects), "{advice}");
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn chart_version_matches_server() {
 }
 
 /// Renders the chart with default values; `None` if Helm is not installed.
-fn rendered() -> Option<String> {
+fn render_chart() -> Option<String> {
     let mut helm = Command::new("helm");
     helm.args(["template", "nacos", CHART, "--kube-version", "1.30.0"]);
     let output = match helm.current_dir(root()).output() {
@@ -63,7 +63,7 @@ fn rendered() -> Option<String> {
     Some(lines.map(|line| format!("{line}\n")).collect())
 }
 
-fn with_header(objects: &str) -> String {
+fn prepend_header(objects: &str) -> String {
     let chart = text_files()
         .into_iter()
         .filter(|(path, _)| path.starts_with(CHART));

@@ -15,7 +15,7 @@ use std::path::Path;
 const ALERTS: &str = "docs/reference/alerts.md";
 
 /// Page, marker, and the text that must be between `<!-- mark:begin -->` and `<!-- mark:end -->`.
-fn tables() -> [(&'static str, &'static str, String); 10] {
+fn generated_tables() -> [(&'static str, &'static str, String); 10] {
     let (settings, commands) = ("docs/reference/settings.md", "docs/reference/commands.md");
     [
         (settings, "settings", engine::settings::markdown()),
@@ -31,7 +31,7 @@ fn tables() -> [(&'static str, &'static str, String); 10] {
         (
             "docs/reference/metrics.md",
             "metrics",
-            engine::metrics::names::markdown(),
+            engine::metrics::names::metrics_markdown_table(),
         ),
         (
             "docs/reference/feature-levels.md",
@@ -46,7 +46,7 @@ fn tables() -> [(&'static str, &'static str, String); 10] {
         (
             "docs/internals/storage-format.md",
             "kinds",
-            domain::kinds::markdown(),
+            domain::kinds::kinds_markdown(),
         ),
     ]
 }
@@ -55,7 +55,7 @@ fn tables() -> [(&'static str, &'static str, String); 10] {
 fn generated_tables_are_up_to_date() {
     let limits = limits::TABLES.iter();
     let limits = limits.map(|(page, mark, template)| (*page, *mark, constants::fill_template(template)));
-    for (page, mark, table) in tables().into_iter().chain(limits) {
+    for (page, mark, table) in generated_tables().into_iter().chain(limits) {
         let text = pages::read(page);
         let (begin, end) = (format!("<!-- {mark}:begin -->\n"), format!("<!-- {mark}:end -->"));
         let (before, rest) = text
@@ -106,7 +106,7 @@ fn strip_markdown(text: &str) -> String {
 }
 
 /// Converts the table of alerts to Prometheus rules.
-fn rules() -> String {
+fn prometheus_rules() -> String {
     let text = pages::read(ALERTS);
     let (_, alerts) = text.split_once("\n| Alert |").expect("a table of alerts");
     let alerts = alerts.split("\n\n").next().unwrap_or(alerts);
@@ -147,10 +147,10 @@ fn rules() -> String {
 fn prometheus_rules_match_documented_alerts() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/prometheus/rules.yaml");
     if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, rules()).expect("it can be written");
+        fs::write(&path, prometheus_rules()).expect("it can be written");
     }
     assert!(
-        fs::read_to_string(&path).expect("the rules") == rules(),
+        fs::read_to_string(&path).expect("the rules") == prometheus_rules(),
         "packaging/prometheus/rules.yaml is not up to date: REWRITE=1 cargo test --test project docs"
     );
 }

@@ -90,7 +90,7 @@ fn matches_route(route: &Route, exchange: &Exchange) -> bool {
 }
 
 /// Infers a schema that matches all these values.
-fn schema(values: &[&Value]) -> Value {
+fn infer_schema(values: &[&Value]) -> Value {
     let mut kinds = BTreeSet::new();
     let (mut fields, mut items, mut has_other_names) =
         (BTreeMap::<&str, Vec<&Value>>::new(), Vec::new(), false);
@@ -129,11 +129,11 @@ fn schema(values: &[&Value]) -> Value {
     if !fields.is_empty() && !has_other_names {
         let fields = fields
             .iter()
-            .map(|(name, values)| ((*name).to_owned(), self::schema(values)));
+            .map(|(name, values)| ((*name).to_owned(), self::infer_schema(values)));
         schema["properties"] = Value::Object(fields.collect());
     }
     if kinds.contains(&"array") {
-        schema["items"] = self::schema(&items);
+        schema["items"] = self::infer_schema(&items);
     }
     schema
 }
@@ -164,7 +164,7 @@ fn recorded_operation(route: &Route, exchanges: &[Exchange]) -> Value {
         let content = media.iter().filter(|media| !media.is_empty()).map(|media| {
             let bodies = exchanges.iter().filter(|exchange| exchange.media == ***media);
             let bodies: Vec<_> = bodies.map(|exchange| &exchange.body).collect();
-            ((**media).clone(), json!({ "schema": schema(&bodies) }))
+            ((**media).clone(), json!({ "schema": infer_schema(&bodies) }))
         });
         let content: serde_json::Map<String, Value> = content.collect();
         let description = if status < 400 {
@@ -273,10 +273,10 @@ fn operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) -> Value 
 }
 
 /// The document as it should be.
-static DOCUMENT: LazyLock<String> = LazyLock::new(document);
+static DOCUMENT: LazyLock<String> = LazyLock::new(generate_document);
 
 /// Generates the document with one path or schema per line, so that diffs are easy to review.
-fn document() -> String {
+fn generate_document() -> String {
     let (exchanges, derived) = (exchanges(), Schemas::derive());
     let mut paths = BTreeMap::<String, serde_json::Map<String, Value>>::new();
     for route in ROUTES.iter() {

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Source directories of the server: the root crate and the crates below it.
-const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
+const SERVER_SOURCE_DIRS: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 
 /// Crates that are treated as a single module, and their directories.
 const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
@@ -33,7 +33,7 @@ fn allowed_dependencies() -> Vec<(&'static str, Vec<&'static str>)> {
 }
 
 /// Forbidden strings, the files in which they are allowed, and the reason.
-const BANNED: &[(&str, &[&str], &str)] = &[
+const BANNED_PATTERNS: &[(&str, &[&str], &str)] = &[
     ("dbg!(", &[], "left over from debugging"),
     (
         "FIXME",
@@ -99,7 +99,7 @@ const FUNCTION_LINES_MAX: usize = 70;
 fn modules_depend_only_on_lower_layers() {
     let mut wrong = Vec::new();
     let table = BTreeMap::from_iter(allowed_dependencies());
-    for file in SERVER
+    for file in SERVER_SOURCE_DIRS
         .iter()
         .chain(SINGLE_MODULE_CRATES.iter().map(|(_, dir)| dir))
         .flat_map(|dir| rust_files(dir))
@@ -137,16 +137,12 @@ fn modules_depend_only_on_lower_layers() {
 fn every_test_file_belongs_to_test_binary() {
     let mut lost = Vec::new();
     for file in rust_files("tests") {
-        let folder = file.parent().expect("a folder");
+        let dir = file.parent().expect("a folder");
         let name = file.file_stem().expect("a name").to_string_lossy();
         if file.starts_with("tests/suites") || ["main", "lib"].contains(&&*name) {
             continue;
         }
-        let parents = [
-            folder.join("main.rs"),
-            folder.join("lib.rs"),
-            folder.with_extension("rs"),
-        ];
+        let parents = [dir.join("main.rs"), dir.join("lib.rs"), dir.with_extension("rs")];
         let mut parents = parents.iter().filter(|parent| root().join(parent).exists());
         if !parents.any(|parent| read(parent).contains(&format!("mod {name};"))) {
             lost.push(file.display().to_string());
@@ -179,7 +175,7 @@ fn banned_patterns_are_absent() {
             || name.contains("/examples/")
             || is_test(&file);
         for (number, line) in production_lines(&file) {
-            for (word, except, why) in BANNED {
+            for (word, except, why) in BANNED_PATTERNS {
                 let style = matches!(*word, "dbg!(" | "FIXME");
                 if (tools && !style) || except.iter().any(|place| name.starts_with(place)) {
                     continue;
@@ -278,7 +274,7 @@ fn functions_stay_within_line_limit() {
         if file.to_string_lossy().contains("generated") || is_test(&file) {
             continue;
         }
-        for (name, lines) in functions(&file) {
+        for (name, lines) in function_lengths(&file) {
             if lines > FUNCTION_LINES_MAX {
                 long.insert(format!("{}: {name}", file.display()));
             }
@@ -319,7 +315,7 @@ fn no_references_outside_project() {
 }
 
 /// Allowed package licenses.
-const LICENCES: &[&str] = &[
+const ALLOWED_LICENSES: &[&str] = &[
     "MIT",
     "Apache-2.0",
     "BSD-2-Clause",
@@ -360,7 +356,7 @@ const ALLOWED_DUPLICATES: &[&str] = &[
 
 #[test]
 fn packages_are_from_registry_unique_and_acceptably_licensed() {
-    let metadata = metadata();
+    let metadata = cargo_metadata();
     let mut wrong = Vec::new();
     let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for package in metadata["packages"].as_array().expect("packages") {
@@ -375,7 +371,7 @@ fn packages_are_from_registry_unique_and_acceptably_licensed() {
         let accepted = licence.split(" OR ").any(|choice| {
             choice
                 .split(" AND ")
-                .all(|part| LICENCES.contains(&part.trim_matches(['(', ')', ' '])))
+                .all(|part| ALLOWED_LICENSES.contains(&part.trim_matches(['(', ')', ' '])))
         });
         if !accepted {
             wrong.push(format!("{name} is under {licence}"));
@@ -401,7 +397,7 @@ const PINNED_VERSIONS: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.
 
 #[test]
 fn packages_with_parsed_file_formats_are_pinned() {
-    let metadata = metadata();
+    let metadata = cargo_metadata();
     let packages = metadata["packages"].as_array().expect("packages");
     let storage = packages.iter().find(|package| package["name"] == "storage");
     let wanted = storage.expect("storage is a package")["dependencies"]
@@ -427,7 +423,7 @@ const CRATES_WITHOUT_WATCHDOG: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
 
 #[test]
 fn every_test_binary_has_timeout() {
-    let metadata = metadata();
+    let metadata = cargo_metadata();
     let packages = metadata["packages"].as_array().expect("packages").iter();
     let ours = packages.filter(|package| package["source"].is_null());
     let waiting = ours.filter(|package| {
@@ -451,11 +447,11 @@ fn every_test_binary_has_timeout() {
     );
 }
 
-fn metadata() -> serde_json::Value {
+fn cargo_metadata() -> serde_json::Value {
     let metadata = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--locked", "--offline"])
         // Packages of other platforms may be missing on this machine.
-        .args(["--filter-platform", &host()])
+        .args(["--filter-platform", &host_target_triple()])
         .current_dir(root())
         .output()
         .expect("cargo metadata runs");
@@ -468,7 +464,7 @@ fn metadata() -> serde_json::Value {
 }
 
 /// Default target platform of the compiler.
-fn host() -> String {
+fn host_target_triple() -> String {
     let version = Command::new("rustc").arg("-vV").output().expect("rustc runs");
     let version = String::from_utf8_lossy(&version.stdout).into_owned();
     let line = version.lines().find_map(|line| line.strip_prefix("host: "));
@@ -538,7 +534,9 @@ fn top_module(file: &Path) -> String {
     if let Some(name) = single_module_crate(file) {
         return name.to_owned();
     }
-    let inside = SERVER.iter().find_map(|dir| file.strip_prefix(dir).ok());
+    let inside = SERVER_SOURCE_DIRS
+        .iter()
+        .find_map(|dir| file.strip_prefix(dir).ok());
     let inside = inside.expect("a file of the server");
     let first = inside
         .components()
@@ -595,7 +593,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
 }
 
 /// Returns the functions of a file with their line counts. Relies on rustfmt formatting.
-fn functions(file: &Path) -> Vec<(String, usize)> {
+fn function_lengths(file: &Path) -> Vec<(String, usize)> {
     let lines = production_lines(file);
     let mut found = Vec::new();
     for (at, (_, line)) in lines.iter().enumerate() {

@@ -12,70 +12,73 @@ use rnacos::server::Server;
 use serde_json::Value;
 
 use support::accounts::{
-    PASSWORD, administrator, assert_matches_fixture, login, post, server_with_auth, server_with_auth_in,
-    token, user,
+    PASSWORD, admin_token, assert_matches_fixture, create_user, login_form, post, server_with_auth,
+    server_with_auth_in_dir, token,
 };
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn permissions_control_access() {
-    let door = server_with_auth().await;
+    let server = server_with_auth().await;
     let configs = "/nacos/v1/cs/configs";
     let config = "dataId=a&group=g&tenant=dev";
-    let nobody = door.get(&format!("{configs}?{config}")).await;
+    let nobody = server.get(&format!("{configs}?{config}")).await;
     assert_eq!(nobody.status, 403);
     assert!(
         nobody.body.contains(r#""message":"user not found!""#),
         "{nobody:?}"
     );
-    let admin = token(&door, "nacos").await;
+    let admin = token(&server, "nacos").await;
     assert_eq!(
-        post(&door, configs, &format!("{config}&content=1"), &admin)
+        post(&server, configs, &format!("{config}&content=1"), &admin)
             .await
             .body,
         "true"
     );
 
-    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
-    let read = door
+    let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    let read = server
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert_eq!((read.status, read.body.as_str()), (200, "1"));
-    let written = post(&door, configs, &format!("{config}&content=2"), &reader).await;
+    let written = post(&server, configs, &format!("{config}&content=2"), &reader).await;
     assert!(
         written.status == 403 && written.body.contains("authorization failed!"),
         "{written:?}"
     );
-    let elsewhere = door
+    let elsewhere = server
         .get(&format!("{configs}?dataId=a&group=g&accessToken={reader}"))
         .await;
     assert_eq!(elsewhere.status, 403);
 
     // The history contains the author.
-    let writer = user(&door, &admin, "writer", "dev:g:config/a", "rw").await;
+    let writer = create_user(&server, &admin, "writer", "dev:g:config/a", "rw").await;
     assert_eq!(
-        post(&door, configs, &format!("{config}&content=3"), &writer)
+        post(&server, configs, &format!("{config}&content=3"), &writer)
             .await
             .body,
         "true"
     );
     for (token, write) in [(&reader, false), (&writer, true)] {
         let rights = "/nacos/v3/console/rnacos/configs/rights?namespaceId=dev&groupName=g&dataId=a";
-        let told = door.get(&format!("{rights}&accessToken={token}")).await;
-        assert!(told.body.contains(&format!(r#""write":{write}"#)), "{told:?}");
+        let reported = server.get(&format!("{rights}&accessToken={token}")).await;
+        assert!(
+            reported.body.contains(&format!(r#""write":{write}"#)),
+            "{reported:?}"
+        );
     }
     let history = format!("/nacos/v1/cs/history?search=accurate&{config}&accessToken={writer}");
-    assert!(door.get(&history).await.body.contains(r#""srcUser":"writer""#));
+    assert!(server.get(&history).await.body.contains(r#""srcUser":"writer""#));
 
     // The permission is checked for each config in a long poll.
     let poll = |data_id: &str| format!("Listening-Configs={data_id}%02g%02x%02dev%01");
     let listener = "/nacos/v1/cs/configs/listener";
-    assert_eq!(post(&door, listener, &poll("a"), &writer).await.status, 200);
-    assert_eq!(post(&door, listener, &poll("b"), &writer).await.status, 403);
+    assert_eq!(post(&server, listener, &poll("a"), &writer).await.status, 200);
+    assert_eq!(post(&server, listener, &poll("b"), &writer).await.status, 403);
     let both = format!("{}b%02g%02x%02dev%01", poll("a"));
-    let told = post(&door, listener, &both, &writer).await;
-    assert_eq!((told.status, told.body.trim()), (200, "a%02g%02dev%01"));
+    let reported = post(&server, listener, &both, &writer).await;
+    assert_eq!((reported.status, reported.body.trim()), (200, "a%02g%02dev%01"));
 
     // If a request gives two namespaces, the check and the handler must not use different ones.
     for sly in [
@@ -85,7 +88,7 @@ async fn permissions_control_access() {
         "/nacos/v2/ns/instance/statuses/secret%23%23g%40%40s?namespaceId=dev&serviceName=s",
         "/nacos/v1/cs/configs?dataId=a&group=g&namespaceId=dev&tenant=secret",
     ] {
-        let answer = door.get(&format!("{sly}&accessToken={reader}")).await;
+        let answer = server.get(&format!("{sly}&accessToken={reader}")).await;
         assert_eq!(answer.status, 403, "{sly}");
     }
 
@@ -93,62 +96,65 @@ async fn permissions_control_access() {
     let delete = format!(
         "DELETE /nacos/v1/auth/users?username=reader&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
     );
-    assert_eq!(door.raw(delete).await.status, 200);
-    let gone = door
+    assert_eq!(server.send_raw(delete).await.status, 200);
+    let gone = server
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert_eq!(gone.status, 403);
-    post(&door, "/nacos/v1/auth/users", &login("reader"), &admin).await;
-    let back = door
+    post(&server, "/nacos/v1/auth/users", &login_form("reader"), &admin).await;
+    let back = server
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert!(
         back.status == 403 && back.body.contains("token expired!"),
         "{back:?}"
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
-    let door = server_with_auth().await;
+    let server = server_with_auth().await;
     let wrong = "username=nacos&password=wrong";
     let mut statuses = Vec::new();
     for _ in 0..7 {
-        statuses.push(door.post("/nacos/v1/auth/login", wrong).await.status);
+        statuses.push(server.post("/nacos/v1/auth/login", wrong).await.status);
     }
     assert_eq!(statuses, [403, 403, 403, 403, 403, 429, 429]);
     // A client that has logged in successfully before is not locked out by the failed logins of other clients.
     assert_eq!(
-        door.post("/nacos/v1/auth/login", &login("nacos")).await.status,
+        server
+            .post("/nacos/v1/auth/login", &login_form("nacos"))
+            .await
+            .status,
         200
     );
     // Some SDKs send their password with each request. Clients that still use the old password do not lock out those
     // that were restarted with the new one.
-    let admin = token(&door, "nacos").await;
-    user(&door, &admin, "shop", "public:*:*", "r").await;
+    let admin = token(&server, "nacos").await;
+    create_user(&server, &admin, "shop", "public:*:*", "r").await;
     let change = format!(
         "PUT /nacos/v1/auth/users?username=shop&newPassword=another+horse&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
     );
-    assert_eq!(door.raw(change).await.status, 200);
+    assert_eq!(server.send_raw(change).await.status, 200);
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&username=shop&password";
     for _ in 0..9 {
-        let answer = door.get(&format!("{config}=correct+horse")).await;
+        let answer = server.get(&format!("{config}=correct+horse")).await;
         assert!([403, 429].contains(&answer.status), "{answer:?}");
     }
-    assert_eq!(door.get(&format!("{config}=another+horse")).await.status, 404);
-    door.close().await;
+    assert_eq!(server.get(&format!("{config}=another+horse")).await.status, 404);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applications_and_logins_work_without_administrator() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let configs = "/nacos/v1/cs/configs";
     assert_eq!(
-        door.post(configs, "dataId=a&group=g&content=1").await.body,
+        server.post(configs, "dataId=a&group=g&content=1").await.body,
         "true"
     );
-    let welcome = door
+    let welcome = server
         .post("/nacos/v1/auth/users/login", "username=any&password=thing")
         .await;
     assert!(
@@ -158,22 +164,25 @@ async fn applications_and_logins_work_without_administrator() {
     // Managing users always requires a login. Otherwise the first client could make itself the administrator.
     let users = "/nacos/v1/auth/users?search=blur&pageNo=1&pageSize=9";
     // The response is 503 until the new cluster has reached the feature level for users.
-    until("there can be users", async || door.get(users).await.status != 503).await;
-    assert_eq!(door.get(users).await.status, 403);
-    let begin = door
+    wait_until("there can be users", async || {
+        server.get(users).await.status != 503
+    })
+    .await;
+    assert_eq!(server.get(users).await.status, 403);
+    let begin = server
         .post("/nacos/v1/auth/users/admin", "password=long-enough")
         .await;
     assert!(
         begin.status == 400 && begin.body.contains("setup code"),
         "{begin:?}"
     );
-    door.close().await;
+    server.close().await;
 }
 
 /// None of these headers bypasses authentication. Several of them did in some Nacos versions.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_header_bypasses_authentication() {
-    let door = server_with_auth().await;
+    let server = server_with_auth().await;
     for header in [
         "User-Agent: Nacos-Server",
         "X-Forwarded-For: 127.0.0.1",
@@ -191,26 +200,26 @@ async fn no_header_bypasses_authentication() {
             "/v2/ns/client/list",
         ] {
             let request = format!("GET /nacos{path} HTTP/1.1\r\n{header}\r\n\r\n");
-            assert_eq!(door.raw(request).await.status, 403, "{header} {path}");
+            assert_eq!(server.send_raw(request).await.status, 403, "{header} {path}");
         }
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn anonymous_clients_are_reported_before_auth_is_required() {
-    let door = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
-    let admin = administrator(&door).await;
+    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    let admin = admin_token(&server).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
-    assert_eq!(door.get(config).await.status, 404, "served without a login");
-    assert_eq!(door.get(config).await.status, 404);
+    assert_eq!(server.get(config).await.status, 404, "served without a login");
+    assert_eq!(server.get(config).await.status, 404);
     let with_login = format!("{config}&accessToken={admin}");
-    assert_eq!(door.get(&with_login).await.status, 404);
+    assert_eq!(server.get(&with_login).await.status, 404);
     let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
-    let body: Value = serde_json::from_str(&door.get(&observed).await.body).expect("a list");
+    let body: Value = serde_json::from_str(&server.get(&observed).await.body).expect("a list");
     assert_eq!(body["data"]["observing"], true, "{body}");
     let requests = body["data"]["requests"].as_array().expect("requests");
-    let told: Vec<_> = requests
+    let reported: Vec<_> = requests
         .iter()
         .map(|seen| {
             (
@@ -220,33 +229,33 @@ async fn anonymous_clients_are_reported_before_auth_is_required() {
             )
         })
         .collect();
-    assert_eq!(told, [(Some("GET /v1/cs/configs"), Some(2), Some(""))]);
+    assert_eq!(reported, [(Some("GET /v1/cs/configs"), Some(2), Some(""))]);
 }
 
 /// After enabling authentication, operators need to find the applications that still have no credentials.
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_applications_are_reported() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
-    let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
+    let reader = create_user(&server, &admin, "reader", "dev:g:config/a", "r").await;
     let unknown =
         "GET /nacos/v1/cs/configs?dataId=a&group=g HTTP/1.1\r\nhost: x\r\nClient-AppName: 计费\r\n\r\n";
-    assert_eq!(door.raw(unknown.to_owned()).await.status, 403);
+    assert_eq!(server.send_raw(unknown.to_owned()).await.status, 403);
     let listener = "/nacos/v1/cs/configs/listener";
     let forbidden = "Listening-Configs=b%02g%02x%02dev%01";
-    assert_eq!(post(&door, listener, forbidden, &reader).await.status, 403);
+    assert_eq!(post(&server, listener, forbidden, &reader).await.status, 403);
     let partly = format!("{forbidden}a%02g%02x%02dev%01");
-    assert_eq!(post(&door, listener, &partly, &reader).await.status, 200);
+    assert_eq!(post(&server, listener, &partly, &reader).await.status, 200);
     let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9&tenant=other";
     assert_eq!(
-        door.get(&format!("{list}&accessToken={reader}")).await.status,
+        server.get(&format!("{list}&accessToken={reader}")).await.status,
         403
     );
 
     let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
-    let body: Value = serde_json::from_str(&door.get(&observed).await.body).expect("a list");
+    let body: Value = serde_json::from_str(&server.get(&observed).await.body).expect("a list");
     let requests = body["data"]["requests"].as_array().expect("requests");
-    let mut told: Vec<_> = requests
+    let mut reported: Vec<_> = requests
         .iter()
         .map(|row| {
             assert_eq!(row["refused"], true, "{row}");
@@ -259,7 +268,7 @@ async fn rejected_applications_are_reported() {
             )
         })
         .collect();
-    told.sort_unstable();
+    reported.sort_unstable();
     let row = |request: &str, user: &str, application: &str, count| {
         (
             request.to_owned(),
@@ -269,34 +278,36 @@ async fn rejected_applications_are_reported() {
         )
     };
     assert_eq!(
-        told,
+        reported,
         [
             row("GET /v1/cs/configs", "", "计费", 1),
             row("GET /v1/cs/configs", "reader", "", 1),
             row("POST /v1/cs/configs/listener", "reader", "", 2),
         ]
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_show_only_readable_items() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
     for (group, name) in [("SHOP", "a"), ("SHOP", "b"), ("BANK", "c")] {
         let config = format!("dataId={name}&group={group}&tenant=dev&content=1");
         assert_eq!(
-            post(&door, "/nacos/v1/cs/configs", &config, &admin).await.body,
+            post(&server, "/nacos/v1/cs/configs", &config, &admin).await.body,
             "true"
         );
         let instance = format!("serviceName={name}&groupName={group}&namespaceId=dev&ip=10.0.0.1&port=80");
         assert_eq!(
-            post(&door, "/nacos/v1/ns/instance", &instance, &admin).await.body,
+            post(&server, "/nacos/v1/ns/instance", &instance, &admin)
+                .await
+                .body,
             "ok"
         );
     }
-    let shop = user(&door, &admin, "shop", "dev:SHOP:*", "r").await;
-    let other = user(&door, &admin, "other", "test:*:*", "rw").await;
+    let shop = create_user(&server, &admin, "shop", "dev:SHOP:*", "r").await;
+    let other = create_user(&server, &admin, "other", "test:*:*", "rw").await;
     let lists = [
         (
             "/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9&tenant=dev",
@@ -330,72 +341,75 @@ async fn lists_show_only_readable_items() {
         ),
     ];
     for (list, count, expected) in lists {
-        let answer = door.get(&format!("{list}&accessToken={shop}")).await;
+        let answer = server.get(&format!("{list}&accessToken={shop}")).await;
         let counted = format!("\"{count}\":{expected}");
         assert!(
             answer.body.contains(&counted) && !answer.body.contains("BANK"),
             "{list}: {answer:?}"
         );
         assert_eq!(
-            door.get(&format!("{list}&accessToken={other}")).await.status,
+            server.get(&format!("{list}&accessToken={other}")).await.status,
             403,
             "{list}"
         );
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scripts_authenticate_with_api_tokens() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
     let tokens = "/nacos/v3/console/rnacos/access/tokens";
-    user(&door, &admin, "reader", "dev:*:*", "r").await;
+    create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let make = |name: &str, role: &str| format!("name={name}&role={role}&days=1");
-    let made = post(&door, tokens, &make("prometheus", "of-reader"), &admin).await;
+    let made = post(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
     let made: Value = serde_json::from_str(&made.body).expect("a token");
     let secret = made["data"]["token"].as_str().expect("a token").to_owned();
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev";
     assert_eq!(
-        door.get(&format!("{config}&accessToken={secret}")).await.status,
+        server.get(&format!("{config}&accessToken={secret}")).await.status,
         404
     );
     let bearer = format!("GET {config} HTTP/1.1\r\nAuthorization: Bearer {secret}\r\n\r\n");
-    assert_eq!(door.raw(bearer).await.status, 404);
+    assert_eq!(server.send_raw(bearer).await.status, 404);
     let write = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post(&door, "/nacos/v1/cs/configs", write, &secret).await.status,
+        post(&server, "/nacos/v1/cs/configs", write, &secret).await.status,
         403
     );
     assert_eq!(
-        door.get(&format!("{tokens}?accessToken={secret}")).await.status,
+        server.get(&format!("{tokens}?accessToken={secret}")).await.status,
         403
     );
 
-    let list = door.get(&format!("{tokens}?accessToken={admin}")).await;
+    let list = server.get(&format!("{tokens}?accessToken={admin}")).await;
     assert!(
         list.body.contains("prometheus") && !list.body.contains(&secret),
         "{list:?}"
     );
     assert!(
-        post(&door, tokens, &make("prometheus", "of-reader"), &admin)
+        post(&server, tokens, &make("prometheus", "of-reader"), &admin)
             .await
             .status
             == 400
     );
     assert!(
-        post(&door, tokens, &make("ci", "no-such-role"), &admin)
+        post(&server, tokens, &make("ci", "no-such-role"), &admin)
             .await
             .status
             == 400
     );
 
     // The history names the token that was used.
-    let made = post(&door, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
+    let made = post(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
     let made: Value = serde_json::from_str(&made.body).expect("a token");
     let ci = made["data"]["token"].as_str().expect("a token").to_owned();
-    assert_eq!(post(&door, "/nacos/v1/cs/configs", write, &ci).await.body, "true");
-    let audit = door
+    assert_eq!(
+        post(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
+        "true"
+    );
+    let audit = server
         .get(&format!(
             "/nacos/v3/console/rnacos/audit?pageSize=1&accessToken={ci}"
         ))
@@ -403,24 +417,24 @@ async fn scripts_authenticate_with_api_tokens() {
     assert!(audit.body.contains("token ci"), "{audit:?}");
 
     let end = format!("DELETE {tokens}?name=prometheus&accessToken={admin} HTTP/1.1\r\n\r\n");
-    assert_eq!(door.raw(end).await.status, 200);
+    assert_eq!(server.send_raw(end).await.status, 200);
     assert_eq!(
-        door.get(&format!("{config}&accessToken={secret}")).await.status,
+        server.get(&format!("{config}&accessToken={secret}")).await.status,
         403
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn administrator_enables_auth_on_all_nodes() {
-    let door = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
-    let admin = administrator(&door).await;
+    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    let admin = admin_token(&server).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
-    assert_eq!(door.get(config).await.status, 404);
+    assert_eq!(server.get(config).await.status, 404);
     let switch = "/nacos/v3/console/rnacos/access/required";
     let turn = async |to: &str| {
         let request = format!("PUT {switch}?{to}&accessToken={admin} HTTP/1.1\r\ncontent-length: 0\r\n\r\n");
-        door.raw(request).await
+        server.send_raw(request).await
     };
     let refused = turn("required=true").await;
     assert!(
@@ -428,22 +442,22 @@ async fn administrator_enables_auth_on_all_nodes() {
         "{refused:?}"
     );
     assert_eq!(turn("required=true&force=true").await.status, 200);
-    assert_eq!(door.get(config).await.status, 403);
-    let state = door.get(&format!("{switch}?accessToken={admin}")).await;
+    assert_eq!(server.get(config).await.status, 403);
+    let state = server.get(&format!("{switch}?accessToken={admin}")).await;
     assert!(state.body.contains(r#""required":true"#), "{state:?}");
     assert_eq!(turn("required=false").await.status, 200);
-    assert_eq!(door.get(config).await.status, 404);
-    door.close().await;
+    assert_eq!(server.get(config).await.status, 404);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_permissions_and_logins_are_reported() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
-    user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
+    create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let ask = async |query: &str| {
         let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
-        let answer = door.get(&path).await;
+        let answer = server.get(&path).await;
         serde_json::from_str::<Value>(&answer.body).expect("an answer")["data"].clone()
     };
     let about = "type=config&namespaceId=dev&groupName=g&name=a";
@@ -456,31 +470,32 @@ async fn user_permissions_and_logins_are_reported() {
         "ROLE_ADMIN"
     );
 
-    door.post("/nacos/v1/auth/login", "username=nacos&password=wrong")
+    server
+        .post("/nacos/v1/auth/login", "username=nacos&password=wrong")
         .await;
     let logins = ask("logins?").await["logins"].as_array().expect("logins").clone();
-    let told: Vec<_> = logins
+    let reported: Vec<_> = logins
         .iter()
         .map(|row| (row["event"].as_str(), row["user"].as_str()))
         .collect();
     assert_eq!(
-        told,
+        reported,
         [
             (Some("refused"), Some("nacos")),
             (Some("loggedIn"), Some("reader")),
             (Some("loggedIn"), Some("nacos"))
         ]
     );
-    door.close().await;
+    server.close().await;
 }
 
 /// A new member receives all data, including secrets. So once there are users, joining requires the cluster token.
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_with_users_requires_token_to_join() {
-    let door = server_with_auth().await;
-    let address = door.grpc_address().to_string();
-    let folder = tempfile::tempdir().expect("a folder");
-    let dir = folder.path().join("deep").join("db");
+    let server = server_with_auth().await;
+    let address = server.grpc_address().to_string();
+    let directory = tempfile::tempdir().expect("a folder");
+    let dir = directory.path().join("deep").join("db");
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &*dir.display().to_string()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -500,30 +515,30 @@ async fn cluster_with_users_requires_token_to_join() {
         let mode = std::fs::metadata(&dir).expect("a folder").permissions().mode();
         assert_eq!(mode & 0o777, 0o700, "nobody else reads the data");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_log_records_who_changed_what() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=dev&namespaceDesc=";
-    let made = post(&door, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    let made = post(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
     assert_eq!(made.body, "true");
-    let writer = user(&door, &admin, "writer", "*:*:*", "rw").await;
+    let writer = create_user(&server, &admin, "writer", "*:*:*", "rw").await;
     let config = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post(&door, "/nacos/v1/cs/configs", config, &writer).await.body,
+        post(&server, "/nacos/v1/cs/configs", config, &writer).await.body,
         "true"
     );
 
     let audit = "/nacos/v3/console/rnacos/audit";
     assert_eq!(
-        door.get(&format!("{audit}?accessToken={writer}")).await.status,
+        server.get(&format!("{audit}?accessToken={writer}")).await.status,
         403
     );
     let page = async |query: &str| {
-        let answer = door.get(&format!("{audit}?{query}&accessToken={admin}")).await;
+        let answer = server.get(&format!("{audit}?{query}&accessToken={admin}")).await;
         let body: Value = serde_json::from_str(&answer.body).expect("a page");
         let items = body["data"]["items"].as_array().expect("items").clone();
         let told = |item: &Value| format!("{} {} {}", item["user"], item["action"], item["target"]);
@@ -551,7 +566,7 @@ async fn audit_log_records_who_changed_what() {
     assert_eq!(page("user=writer").await.0, newest[..1]);
     assert_eq!(page("action=namespace&target=dev").await.0.len(), 1);
 
-    let export = door.get(&format!("{audit}/export?accessToken={admin}")).await;
+    let export = server.get(&format!("{audit}/export?accessToken={admin}")).await;
     let lines: Vec<Value> = export
         .body
         .lines()
@@ -564,25 +579,25 @@ async fn audit_log_records_who_changed_what() {
         "{}",
         export.body
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users_are_managed_by_local_commands() {
     use domain::access::PasswordHash;
     use engine::local_command::{LocalCommand, LocalResponse as Came};
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let door = server_with_auth_in(Arc::clone(&folder)).await;
-    let before = token(&door, "nacos").await;
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let server = server_with_auth_in_dir(Arc::clone(&dir)).await;
+    let before = token(&server, "nacos").await;
     let ask = async |errand: LocalCommand| {
-        errand.submit(folder.path()).expect("the errand is written");
-        until("an answer", async || {
-            Came::take(folder.path()).expect("the answer is read")
+        errand.submit(dir.path()).expect("the errand is written");
+        wait_until("an answer", async || {
+            Came::take(dir.path()).expect("the answer is read")
         })
         .await
     };
     let hash = || {
-        let hash = PasswordHash::of("battery staple").expect("a hash");
+        let hash = PasswordHash::from_password("battery staple").expect("a hash");
         hash.expose().to_owned()
     };
     let reset = |user: &str| LocalCommand::ResetPassword {
@@ -616,26 +631,38 @@ async fn users_are_managed_by_local_commands() {
         ask(LocalCommand::Permissions).await,
         lines(&["readers dev:*:* r"])
     );
-    let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
+    let answer = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
     assert_eq!(answer.status, 403, "the old password has ended");
     let new = "username=nacos&password=battery staple".replace(' ', "%20");
-    assert_eq!(door.post("/nacos/v1/auth/login", &new).await.status, 200);
+    assert_eq!(server.post("/nacos/v1/auth/login", &new).await.status, 200);
     let users = format!("/nacos/v1/auth/users?pageNo=1&pageSize=9&accessToken={before}");
-    assert_eq!(door.get(&users).await.status, 403, "its tokens have ended");
+    assert_eq!(server.get(&users).await.status, 403, "its tokens have ended");
 }
 
 /// Lists which user may use which route. The table is stored in a file, so that changes show up in review.
 /// `REWRITE=1 cargo test --test server access` updates the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_matrix_matches_fixture() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
     let who = [
         ("nobody", String::new()),
-        ("reader", user(&door, &admin, "reader", "dev:*:*", "r").await),
-        ("writer", user(&door, &admin, "writer", "dev:*:*", "rw").await),
-        ("group", user(&door, &admin, "group", "dev:other:*", "rw").await),
-        ("other", user(&door, &admin, "other", "test:*:*", "rw").await),
+        (
+            "reader",
+            create_user(&server, &admin, "reader", "dev:*:*", "r").await,
+        ),
+        (
+            "writer",
+            create_user(&server, &admin, "writer", "dev:*:*", "rw").await,
+        ),
+        (
+            "group",
+            create_user(&server, &admin, "group", "dev:other:*", "rw").await,
+        ),
+        (
+            "other",
+            create_user(&server, &admin, "other", "test:*:*", "rw").await,
+        ),
         ("admin", admin),
     ];
     let mut table =
@@ -651,12 +678,12 @@ async fn permission_matrix_matches_fixture() {
                 "{} /nacos{path}?{about}&accessToken={token} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
                 route.verb.as_str()
             );
-            let answer = door.raw(request).await;
+            let answer = server.send_raw(request).await;
             let may = if answer.status == 403 { "-" } else { "yes" };
             write!(line, " {may:<width$}", width = name.len()).expect("a text");
         }
         writeln!(table, "{}", line.trim_end()).expect("a text");
     }
     assert_matches_fixture("rights.txt", &table);
-    door.close().await;
+    server.close().await;
 }

@@ -11,14 +11,14 @@ const NON_INSTANCE_ROUTES: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/
 
 #[tokio::test]
 async fn routes_find_instance_by_any_address_notation() {
-    let door = TestServer::open(&[]).await;
-    let api: Value = serde_json::from_str(&door.get("/openapi.json").await.body).expect("JSON");
+    let server = TestServer::open(&[]).await;
+    let api: Value = serde_json::from_str(&server.get("/openapi.json").await.body).expect("JSON");
     let ask = async |verb: &str, target: &str| {
         let request = format!(
             "{} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
             verb.to_uppercase()
         );
-        door.raw(request).await
+        server.send_raw(request).await
     };
     let mut count = 0;
     for (path, verbs) in api["paths"].as_object().expect("paths") {
@@ -37,41 +37,41 @@ async fn routes_find_instance_by_any_address_notation() {
                 ask("POST", &format!("/v1/ns/instance?{instance}&ip={IPV6_LONG_FORM}")).await;
                 let answer = ask(verb, &format!("{path}?{instance}&ip=fd00::a")).await;
                 assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
-                let left = door.get(&format!("/v1/ns/instance/list?{instance}")).await.body;
+                let left = server.get(&format!("/v1/ns/instance/list?{instance}")).await.body;
                 assert_eq!(left.contains("fd00"), verb != "delete", "{verb} {path}: {left}");
             }
         }
     }
     assert!(count >= 14, "{count}");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test]
 async fn beta_version_matches_client_in_any_address_notation() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let config = "/v1/cs/configs?dataId=a&group=g";
-    door.post(config, "content=formal").await;
+    server.post(config, "content=formal").await;
     for ips in ["fd00:0:0:0:0:0:0:a", "[FD00::A]"] {
         let publish = format!(
             "POST {config}&content=beta HTTP/1.1\r\nhost: x\r\nbetaIps: {ips}\r\ncontent-length: 0\r\n\r\n"
         );
-        assert_eq!(door.raw(publish).await.body, "true");
+        assert_eq!(server.send_raw(publish).await.body, "true");
         for (ip, content) in [("fd00::a", "beta"), ("fd00::b", "formal")] {
             let read = format!("GET {config} HTTP/1.1\r\nhost: x\r\nx-real-ip: {ip}\r\n\r\n");
-            assert_eq!(door.raw(read).await.body, content, "{ips} {ip}");
+            assert_eq!(server.send_raw(read).await.body, content, "{ips} {ip}");
         }
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test]
 async fn console_urls_keep_proxy_prefix() {
-    let door = TestServer::open(&[]).await;
-    let answer = door.get("/nacos?a=1").await;
+    let server = TestServer::open(&[]).await;
+    let answer = server.get("/nacos?a=1").await;
     assert_eq!(
         (answer.status, answer.header("location")),
         (302, Some("nacos/?a=1"))
     );
-    assert_eq!(door.get("/nacos/").await.status, 200);
-    door.close().await;
+    assert_eq!(server.get("/nacos/").await.status, 200);
+    server.close().await;
 }

@@ -5,41 +5,41 @@ use std::sync::Arc;
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{server_with_auth, token, user};
+use support::accounts::{create_user, server_with_auth, token};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
-use support::wait::until;
+use support::wait::wait_until;
 
-const MCP: &str = "/nacos/v3/admin/ai/mcp";
-const AGENTS: &str = "/nacos/v3/admin/ai/a2a";
-const PROMPTS: &str = "/nacos/v3/admin/ai/prompt";
-const SKILLS: &str = "/nacos/v3/admin/ai/skills";
+const MCP_PATH: &str = "/nacos/v3/admin/ai/mcp";
+const AGENTS_PATH: &str = "/nacos/v3/admin/ai/a2a";
+const PROMPTS_PATH: &str = "/nacos/v3/admin/ai/prompt";
+const SKILLS_PATH: &str = "/nacos/v3/admin/ai/skills";
 
 /// Encodes these fields as a form.
 fn form(fields: &[(&str, &str)]) -> String {
     Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
-/// Returns the `data` field of a successful response.
-fn data(answer: &HttpResponse) -> Value {
+/// Returns the `response_data` field of a successful response.
+fn response_data(answer: &HttpResponse) -> Value {
     assert_eq!(answer.status, 200, "{answer:?}");
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
     assert_eq!(body["code"], 0, "{body}");
     body["data"].take()
 }
 
-async fn get(door: &TestServer, path: &str, fields: &[(&str, &str)]) -> Value {
-    data(&door.get(&format!("{path}?{}", form(fields))).await)
+async fn get(server: &TestServer, path: &str, fields: &[(&str, &str)]) -> Value {
+    response_data(&server.get(&format!("{path}?{}", form(fields))).await)
 }
 
 /// Sends a request with a query.
-async fn send(door: &TestServer, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
+async fn send(server: &TestServer, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
     let query = form(fields);
     let request = format!("{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    door.raw(request).await
+    server.send_raw(request).await
 }
 
-fn server(version: &str) -> Value {
+fn mcp_server_spec(version: &str) -> Value {
     json!({
         "name": "weather", "protocol": "mcp-streamable", "frontProtocol": "mcp-streamable",
         "description": format!("Weather, version {version}"), "versionDetail": {"version": version},
@@ -47,7 +47,7 @@ fn server(version: &str) -> Value {
     })
 }
 
-fn tools(count: usize) -> Value {
+fn tool_spec(count: usize) -> Value {
     let tools = (0..count).map(|number| {
         json!({"name": format!("tool-{number}"), "description": "one of many", "inputSchema": {"type": "object"}})
     });
@@ -55,36 +55,43 @@ fn tools(count: usize) -> Value {
 }
 
 /// Releases a version over gRPC, with the service in which its instances register.
-async fn release(client: &mut Client, version: &str, tools: &Value) -> Value {
+async fn release_mcp_server(client: &mut Client, version: &str, tools: &Value) -> Value {
     let body = json!({
-        "namespaceId": "public", "mcpName": "weather", "serverSpecification": server(version),
+        "namespaceId": "public", "mcpName": "weather", "serverSpecification": mcp_server_spec(version),
         "toolSpecification": tools,
         "endpointSpecification": {"type": "REF", "data": {
             "namespaceId": "public", "groupName": "mcp-endpoints", "serviceName": "weather",
         }},
     });
-    ask(client, "ReleaseMcpServerRequest", &body).await
+    send_grpc_request(client, "ReleaseMcpServerRequest", &body).await
 }
 
-async fn ask(client: &mut Client, type_name: &str, body: &Value) -> Value {
-    client.ask_as(type_name, body.to_string().as_bytes()).await.body
+async fn send_grpc_request(client: &mut Client, type_name: &str, body: &Value) -> Value {
+    client
+        .send_raw_request(type_name, body.to_string().as_bytes())
+        .await
+        .body
 }
 
 async fn query_mcp(client: &mut Client) -> Value {
     let body = json!({"namespaceId": "public", "mcpName": "weather"});
-    let mut answer = ask(client, "QueryMcpServerRequest", &body).await;
+    let mut answer = send_grpc_request(client, "QueryMcpServerRequest", &body).await;
     assert_eq!(answer["resultCode"], 200, "{answer}");
     answer["mcpServerDetailInfo"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_with_200_tools_is_one_entry_and_endpoints_end_with_connection() {
-    let door = TestServer::open(&[]).await;
-    let mut client = Client::at(door.grpc_address()).await;
-    let before = door.applied();
-    let released = release(&mut client, "1.0.0", &tools(200)).await;
+    let server = TestServer::open(&[]).await;
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let before = server.applied_index();
+    let released = release_mcp_server(&mut client, "1.0.0", &tool_spec(200)).await;
     assert_eq!(released["resultCode"], 200, "{released}");
-    assert_eq!(door.applied() - before, 1, "a release is one entry of the log");
+    assert_eq!(
+        server.applied_index() - before,
+        1,
+        "a release is one entry of the log"
+    );
 
     let found = query_mcp(&mut client).await;
     assert_eq!(found["id"], released["mcpId"]);
@@ -92,34 +99,34 @@ async fn mcp_server_with_200_tools_is_one_entry_and_endpoints_end_with_connectio
     assert_eq!(found["toolSpec"]["tools"].as_array().map(Vec::len), Some(200));
     assert_eq!(found["backendEndpoints"], json!([]));
 
-    let mut program = Client::at(door.grpc_address()).await;
+    let mut program = Client::connect_to_address(server.grpc_address()).await;
     let address = json!({
         "namespaceId": "public", "mcpName": "weather", "address": "10.0.0.7", "port": 8080,
         "type": "registerEndpoint",
     });
-    let registered = ask(&mut program, "McpServerEndpointRequest", &address).await;
+    let registered = send_grpc_request(&mut program, "McpServerEndpointRequest", &address).await;
     assert_eq!(registered["type"], "registerEndpoint", "{registered}");
     let found = query_mcp(&mut client).await;
     assert_eq!(found["backendEndpoints"][0]["address"], "10.0.0.7", "{found}");
     // Clients detect changes by comparing entire responses.
     assert_eq!(found, query_mcp(&mut client).await);
     drop(program);
-    until("the address of a lost program is gone", async || {
+    wait_until("the address of a lost program is gone", async || {
         query_mcp(&mut client).await["backendEndpoints"] == json!([])
     })
     .await;
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_manage_mcp_servers_over_http() {
-    let door = TestServer::open(&[]).await;
-    let specification = server("1.0.0").to_string();
+    let server = TestServer::open(&[]).await;
+    let specification = mcp_server_spec("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
-    let (tools, fields) = (tools(2).to_string(), "serverSpecification");
-    let made = door
+    let (tools, fields) = (tool_spec(2).to_string(), "serverSpecification");
+    let made = server
         .post(
-            MCP,
+            MCP_PATH,
             &form(&[
                 (fields, &specification),
                 ("toolSpecification", &tools),
@@ -127,11 +134,11 @@ async fn operators_manage_mcp_servers_over_http() {
             ]),
         )
         .await;
-    let id = data(&made);
-    let found = get(&door, MCP, &[("mcpName", "weather")]).await;
+    let id = response_data(&made);
+    let found = get(&server, MCP_PATH, &[("mcpName", "weather")]).await;
     assert_eq!((&found["id"], &found["name"]), (&id, &json!("weather")));
-    until("the address is there", async || {
-        let found = get(&door, MCP, &[("mcpName", "weather")]).await;
+    wait_until("the address is there", async || {
+        let found = get(&server, MCP_PATH, &[("mcpName", "weather")]).await;
         found["backendEndpoints"][0]["address"] == "10.0.0.8"
     })
     .await;
@@ -146,16 +153,16 @@ async fn operators_manage_mcp_servers_over_http() {
         ("pageSize", "10"),
     ]);
     let page: Value =
-        serde_json::from_str(&door.get(&format!("{configs}?{search}")).await.body).expect("a page");
+        serde_json::from_str(&server.get(&format!("{configs}?{search}")).await.body).expect("a page");
     assert_eq!(page["totalCount"], 1, "{page}");
     let summary: Value =
         serde_json::from_str(page["pageItems"][0]["content"].as_str().expect("a content")).expect("JSON");
     assert_eq!(summary["latestPublishedVersion"], "1.0.0");
     let id = id.as_str().expect("an id");
     let version = format!("{configs}?dataId={id}-1.0.0-mcp-server.json&group=mcp-server");
-    assert_eq!(door.get(&version).await.status, 200);
+    assert_eq!(server.get(&version).await.status, 200);
 
-    let registry: Value = serde_json::from_str(&door.get("/v0.1/servers").await.body).expect("JSON");
+    let registry: Value = serde_json::from_str(&server.get("/v0.1/servers").await.body).expect("JSON");
     assert_eq!(registry["metadata"]["count"], 1, "{registry}");
     let shown = &registry["servers"][0]["server"];
     assert_eq!(
@@ -163,19 +170,28 @@ async fn operators_manage_mcp_servers_over_http() {
         "{registry}"
     );
 
-    assert_eq!(get(&door, &format!("{MCP}/list"), &[]).await["totalCount"], 1);
-    let gone = send(&door, "DELETE", MCP, &[("mcpName", "weather")]).await;
-    assert_eq!(data(&gone), "ok");
-    assert_eq!(get(&door, &format!("{MCP}/list"), &[]).await["totalCount"], 0);
-    assert_eq!(door.get(&version).await.status, 404);
-    assert_eq!(door.get(&format!("{MCP}?mcpName=weather")).await.status, 404);
-    door.close().await;
+    assert_eq!(
+        get(&server, &format!("{MCP_PATH}/list"), &[]).await["totalCount"],
+        1
+    );
+    let gone = send(&server, "DELETE", MCP_PATH, &[("mcpName", "weather")]).await;
+    assert_eq!(response_data(&gone), "ok");
+    assert_eq!(
+        get(&server, &format!("{MCP_PATH}/list"), &[]).await["totalCount"],
+        0
+    );
+    assert_eq!(server.get(&version).await.status, 404);
+    assert_eq!(
+        server.get(&format!("{MCP_PATH}?mcpName=weather")).await.status,
+        404
+    );
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_are_found_with_both_card_formats() {
-    let door = TestServer::open(&[]).await;
-    let mut client = Client::at(door.grpc_address()).await;
+    let server = TestServer::open(&[]).await;
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
     let old = json!({
         "name": "Travel agent", "version": "1.0.0", "description": "Books trips", "protocolVersion": "0.3.0",
         "url": "http://10.0.0.9:8000/", "preferredTransport": "JSONRPC", "capabilities": {"streaming": true},
@@ -191,55 +207,68 @@ async fn agents_are_found_with_both_card_formats() {
             "namespaceId": "public", "agentName": card["name"], "agentCard": card, "registrationType": "URL",
             "setAsLatest": true,
         });
-        let released = ask(&mut client, "ReleaseAgentCardRequest", &body).await;
+        let released = send_grpc_request(&mut client, "ReleaseAgentCardRequest", &body).await;
         assert_eq!(released["resultCode"], 200, "{released}");
         let query = json!({"namespaceId": "public", "agentName": card["name"]});
-        let found = ask(&mut client, "QueryAgentCardRequest", &query).await;
+        let found = send_grpc_request(&mut client, "QueryAgentCardRequest", &query).await;
         let found = &found["agentCardDetailInfo"];
         // Regardless of the released card format, both old and new clients find an address.
         assert!(found["url"].is_string(), "{found}");
         assert!(found["supportedInterfaces"][0]["url"].is_string(), "{found}");
         assert_eq!(found["version"], card["version"]);
     }
-    let all = get(&door, &format!("{AGENTS}/list"), &[]).await;
+    let all = get(&server, &format!("{AGENTS_PATH}/list"), &[]).await;
     assert_eq!(all["totalCount"], 2);
     let name = [("agentName", "Travel agent")];
-    assert_eq!(data(&send(&door, "DELETE", AGENTS, &name).await), "ok");
-    assert_eq!(get(&door, &format!("{AGENTS}/list"), &[]).await["totalCount"], 1);
-    door.close().await;
+    assert_eq!(
+        response_data(&send(&server, "DELETE", AGENTS_PATH, &name).await),
+        "ok"
+    );
+    assert_eq!(
+        get(&server, &format!("{AGENTS_PATH}/list"), &[]).await["totalCount"],
+        1
+    );
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn published_prompt_is_resent_only_after_change() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let key = ("promptKey", "greeting");
     let draft = form(&[key, ("template", "Hello {{name}}"), ("commitMsg", "first")]);
-    let version = data(&door.post(&format!("{PROMPTS}/draft"), &draft).await);
+    let version = response_data(&server.post(&format!("{PROMPTS_PATH}/draft"), &draft).await);
     let client = "/nacos/v3/client/ai/prompt?promptKey=greeting";
     assert_eq!(
-        door.get(client).await.status,
+        server.get(client).await.status,
         404,
         "a draft is no published version"
     );
-    data(&door.post(&format!("{PROMPTS}/submit"), &form(&[key])).await);
+    response_data(
+        &server
+            .post(&format!("{PROMPTS_PATH}/submit"), &form(&[key]))
+            .await,
+    );
     let version = version.as_str().expect("a version");
-    let published = door
-        .post(&format!("{PROMPTS}/publish"), &form(&[key, ("version", version)]))
+    let published = server
+        .post(
+            &format!("{PROMPTS_PATH}/publish"),
+            &form(&[key, ("version", version)]),
+        )
         .await;
-    data(&published);
-    let found = data(&door.get(client).await);
+    response_data(&published);
+    let found = response_data(&server.get(client).await);
     assert_eq!(found["template"], "Hello {{name}}");
     let md5 = found["md5"].as_str().expect("an MD5");
-    assert_eq!(door.get(&format!("{client}&md5={md5}")).await.status, 304);
-    let mut grpc = Client::at(door.grpc_address()).await;
+    assert_eq!(server.get(&format!("{client}&md5={md5}")).await.status, 304);
+    let mut grpc = Client::connect_to_address(server.grpc_address()).await;
     let query = json!({"namespaceId": "public", "promptKey": "greeting", "md5": md5});
-    let same = ask(&mut grpc, "QueryPromptRequest", &query).await;
+    let same = send_grpc_request(&mut grpc, "QueryPromptRequest", &query).await;
     assert_eq!(same["errorCode"], 304, "{same}");
-    door.close().await;
+    server.close().await;
 }
 
 /// A zip file with these files.
-fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
+fn build_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut writer = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     for (name, content) in files {
         let options = zip::write::SimpleFileOptions::default();
@@ -249,11 +278,11 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     writer.finish().expect("a zip file").into_inner()
 }
 
-async fn upload(door: &TestServer, file: &[u8]) -> HttpResponse {
-    send_file(door, &format!("{SKILLS}/upload"), file).await
+async fn upload(server: &TestServer, file: &[u8]) -> HttpResponse {
+    send_file(server, &format!("{SKILLS_PATH}/upload"), file).await
 }
 
-async fn send_file(door: &TestServer, path: &str, file: &[u8]) -> HttpResponse {
+async fn send_file(server: &TestServer, path: &str, file: &[u8]) -> HttpResponse {
     let mut body =
         b"--b\r\ncontent-disposition: form-data; name=\"file\"; filename=\"s.zip\"\r\n\r\n".to_vec();
     body.extend_from_slice(file);
@@ -265,25 +294,35 @@ async fn send_file(door: &TestServer, path: &str, file: &[u8]) -> HttpResponse {
     )
     .into_bytes();
     request.extend_from_slice(&body);
-    door.raw(request).await
+    server.send_raw(request).await
 }
 
-const SKILL: &[u8] = b"---\nname: tidy-up\ndescription: Tidies a folder\n---\nMove files.\n";
+const SAMPLE_SKILL: &[u8] = b"---\nname: tidy-up\ndescription: Tidies a folder\n---\nMove files.\n";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skills_are_uploaded_published_and_installed() {
-    let door = TestServer::open(&[]).await;
-    let file = zip(&[("tidy-up/SKILL.md", SKILL), ("tidy-up/scripts/run.sh", b"ls\n")]);
-    assert_eq!(data(&upload(&door, &file).await), "tidy-up");
+    let server = TestServer::open(&[]).await;
+    let file = build_zip(&[
+        ("tidy-up/SKILL.md", SAMPLE_SKILL),
+        ("tidy-up/scripts/run.sh", b"ls\n"),
+    ]);
+    assert_eq!(response_data(&upload(&server, &file).await), "tidy-up");
     let name = ("skillName", "tidy-up");
-    let version = data(&door.post(&format!("{SKILLS}/submit"), &form(&[name])).await);
-    let version = version.as_str().expect("a version");
-    data(
-        &door
-            .post(&format!("{SKILLS}/publish"), &form(&[name, ("version", version)]))
+    let version = response_data(
+        &server
+            .post(&format!("{SKILLS_PATH}/submit"), &form(&[name]))
             .await,
     );
-    let found = door.get("/nacos/v3/client/ai/skills?name=tidy-up").await;
+    let version = version.as_str().expect("a version");
+    response_data(
+        &server
+            .post(
+                &format!("{SKILLS_PATH}/publish"),
+                &form(&[name, ("version", version)]),
+            )
+            .await,
+    );
+    let found = server.get("/nacos/v3/client/ai/skills?name=tidy-up").await;
     assert_eq!(
         (found.status, found.header("content-type")),
         (200, Some("application/zip"))
@@ -292,35 +331,35 @@ async fn skills_are_uploaded_published_and_installed() {
 
     let place = "/registry/public/.well-known/agent-skills";
     let index: Value =
-        serde_json::from_str(&door.get(&format!("{place}/index.json")).await.body).expect("JSON");
+        serde_json::from_str(&server.get(&format!("{place}/index.json")).await.body).expect("JSON");
     assert_eq!(index["skills"][0]["name"], "tidy-up", "{index}");
-    let text = door.get(&format!("{place}/tidy-up/SKILL.md")).await;
+    let text = server.get(&format!("{place}/tidy-up/SKILL.md")).await;
     assert!(text.body.ends_with("\n---\nMove files.\n"), "{text:?}");
-    assert_eq!(door.get(&format!("{place}/tidy-up.zip")).await.status, 200);
-    door.close().await;
+    assert_eq!(server.get(&format!("{place}/tidy-up.zip")).await.status, 200);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skill_description_comes_from_served_version() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let add = async |description: &str, query: &str| {
         let main = format!("---\nname: a\ndescription: {description}\n---\n");
-        let file = zip(&[("a/SKILL.md", main.as_bytes()), ("README.md", b"x")]);
-        send_file(&door, &format!("{SKILLS}/upload?{query}"), &file).await
+        let file = build_zip(&[("a/SKILL.md", main.as_bytes()), ("README.md", b"x")]);
+        send_file(&server, &format!("{SKILLS_PATH}/upload?{query}"), &file).await
     };
     let change = async |verb: &str, end: &str, version: &str| {
-        data(
+        response_data(
             &send(
-                &door,
+                &server,
                 verb,
-                &format!("{SKILLS}/{end}"),
+                &format!("{SKILLS_PATH}/{end}"),
                 &[("skillName", "a"), ("version", version)],
             )
             .await,
         );
     };
     let found = async || {
-        let answer = door.get("/nacos/registry/public/api/search?q=a").await;
+        let answer = server.get("/nacos/registry/public/api/search?q=a").await;
         serde_json::from_str::<Value>(&answer.body).expect("JSON")["skills"][0].take()
     };
     let first = add("first", "publish=true").await;
@@ -331,44 +370,50 @@ async fn skill_description_comes_from_served_version() {
         "{first:?}"
     );
     assert_eq!(add("second", "targetVersion=1.2.0.1").await.status, 400);
-    data(&add("second", "").await);
+    response_data(&add("second", "").await);
     assert_eq!(found().await["description"], "first");
     change("POST", "submit", "0.0.2").await;
     assert_eq!(found().await["description"], "second");
     change("POST", "offline", "0.0.2").await;
     assert_eq!(found().await["description"], "first");
     assert_eq!(found().await["source"], "http://x/nacos/registry/public");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malicious_uploads_are_rejected() {
-    let door = TestServer::open(&[]).await;
-    let main = ("a/SKILL.md", SKILL);
+    let server = TestServer::open(&[]).await;
+    let main = ("a/SKILL.md", SAMPLE_SKILL);
     let names: Vec<String> = (0..100_000).map(|number| format!("a/{number}")).collect();
     let mut many = vec![main];
     many.extend(names.iter().map(|name| (name.as_str(), &b""[..])));
     let big = vec![0; 64 << 20];
     for (what, file) in [
-        ("a path out of the folder", zip(&[main, ("a/../../x", b"x")])),
-        ("an absolute path", zip(&[main, ("/etc/x", b"x")])),
-        ("100,000 files", zip(&many)),
-        ("64 MiB of zeros", zip(&[main, ("a/zeros", &big)])),
+        (
+            "a path out of the folder",
+            build_zip(&[main, ("a/../../x", b"x")]),
+        ),
+        ("an absolute path", build_zip(&[main, ("/etc/x", b"x")])),
+        ("100,000 files", build_zip(&many)),
+        ("64 MiB of zeros", build_zip(&[main, ("a/zeros", &big)])),
         ("no zip file", b"PK\x03\x04 nonsense".to_vec()),
     ] {
-        let refused = upload(&door, &file).await;
+        let refused = upload(&server, &file).await;
         assert!(matches!(refused.status, 400 | 413), "{what}: {refused:?}");
     }
-    assert_eq!(get(&door, &format!("{SKILLS}/list"), &[]).await["totalCount"], 0);
-    door.close().await;
+    assert_eq!(
+        get(&server, &format!("{SKILLS_PATH}/list"), &[]).await["totalCount"],
+        0
+    );
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_enforces_permissions() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
-    let reader = user(&door, &admin, "reader", "public:*:ai/weather", "r").await;
-    let specification = server("1.0.0").to_string();
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
+    let reader = create_user(&server, &admin, "reader", "public:*:ai/weather", "r").await;
+    let specification = mcp_server_spec("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
     let fields = |token: &str| {
         form(&[
@@ -377,40 +422,40 @@ async fn ai_registry_enforces_permissions() {
             ("accessToken", token),
         ])
     };
-    assert_eq!(door.post(MCP, &fields(&reader)).await.status, 403);
-    data(&door.post(MCP, &fields(&admin)).await);
+    assert_eq!(server.post(MCP_PATH, &fields(&reader)).await.status, 403);
+    response_data(&server.post(MCP_PATH, &fields(&admin)).await);
     let mine = [("mcpName", "weather"), ("accessToken", reader.as_str())];
-    assert_eq!(get(&door, MCP, &mine).await["name"], "weather");
-    let stranger = door.get(&format!("{MCP}?mcpName=weather")).await;
+    assert_eq!(get(&server, MCP_PATH, &mine).await["name"], "weather");
+    let stranger = server.get(&format!("{MCP_PATH}?mcpName=weather")).await;
     assert_eq!(stranger.status, 403, "{stranger:?}");
     let shown = |answer: &HttpResponse| {
         serde_json::from_str::<Value>(&answer.body).expect("JSON")["metadata"]["count"].clone()
     };
-    assert_eq!(door.get("/v0.1/servers").await.status, 403);
+    assert_eq!(server.get("/v0.1/servers").await.status, 403);
     assert_eq!(
-        shown(&door.get(&format!("/v0.1/servers?accessToken={reader}")).await),
+        shown(&server.get(&format!("/v0.1/servers?accessToken={reader}")).await),
         1
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_survives_restart() {
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let door = TestServer::open_in(Arc::clone(&folder), &[]).await;
-    until("the level for the registry", async || {
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
+    wait_until("the level for the registry", async || {
         let made = form(&[("promptKey", "p"), ("version", "1.0.0"), ("template", "t")]);
-        door.post(PROMPTS, &made).await.status == 200
+        server.post(PROMPTS_PATH, &made).await.status == 200
     })
     .await;
-    door.close().await;
-    let door = TestServer::open_in(folder, &[]).await;
-    until("the prompt is there", async || {
-        let found = door.get("/nacos/v3/client/ai/prompt?promptKey=p").await;
-        found.status == 200 && data(&found)["template"] == "t"
+    server.close().await;
+    let server = TestServer::start_in_directory(dir, &[]).await;
+    wait_until("the prompt is there", async || {
+        let found = server.get("/nacos/v3/client/ai/prompt?promptKey=p").await;
+        found.status == 200 && response_data(&found)["template"] == "t"
     })
     .await;
-    door.close().await;
+    server.close().await;
 }
 
 /// The files of a Nacos 3 export with an MCP server, in the original order. Nacos exports omit config tags.
@@ -461,68 +506,71 @@ fn nacos_export() -> Vec<u8> {
         .iter()
         .map(|(path, content)| (path.as_str(), content.as_bytes()))
         .collect();
-    zip(&entries)
+    build_zip(&entries)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_servers_from_nacos_export_are_found_by_name() {
-    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let import = "/nacos/v3/console/cs/config/import?namespaceId=public&policy=ABORT";
-    let imported = send_file(&door, import, &nacos_export()).await;
-    assert_eq!(data(&imported)["succCount"], 3, "{imported:?}");
-    let mut client = Client::at(door.grpc_address()).await;
+    let imported = send_file(&server, import, &nacos_export()).await;
+    assert_eq!(response_data(&imported)["succCount"], 3, "{imported:?}");
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
     let query = json!({"namespaceId": "public", "mcpName": "orders"});
-    let found = ask(&mut client, "QueryMcpServerRequest", &query).await;
+    let found = send_grpc_request(&mut client, "QueryMcpServerRequest", &query).await;
     let found = &found["mcpServerDetailInfo"];
     assert_eq!(found["toolSpec"]["tools"][0]["name"], "find", "{found}");
     assert_eq!(found["allVersions"][0]["is_latest"], true);
     // The imported server can be changed like any other.
     let next = json!({"name": "orders", "protocol": "mcp-sse", "versionDetail": {"version": "1.1.0"}});
     let body = json!({"namespaceId": "public", "mcpName": "orders", "serverSpecification": next});
-    let released = ask(&mut client, "ReleaseMcpServerRequest", &body).await;
+    let released = send_grpc_request(&mut client, "ReleaseMcpServerRequest", &body).await;
     assert_eq!(released["mcpId"], found["id"], "{released}");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn draft_is_visible_only_to_operators_until_submitted() {
-    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let name = ("mcpName", "weather");
     let client = "/nacos/v3/client/ai/mcp?mcpName=weather";
     let specification = json!({"protocol": "stdio", "description": "Weather"}).to_string();
     let draft = form(&[name, ("serverSpecification", &specification)]);
-    let made = data(&door.post(&format!("{MCP}/draft"), &draft).await);
+    let made = response_data(&server.post(&format!("{MCP_PATH}/draft"), &draft).await);
     assert_eq!(
         (&made["name"], &made["version"]),
         (&json!("weather"), &json!("0.0.1"))
     );
-    assert_eq!(door.get(client).await.status, 404, "clients do not get a draft");
-    let again = door.post(&format!("{MCP}/draft"), &draft).await;
+    assert_eq!(server.get(client).await.status, 404, "clients do not get a draft");
+    let again = server.post(&format!("{MCP_PATH}/draft"), &draft).await;
     assert_eq!(again.status, 409, "there is one draft at a time: {again:?}");
     let publish = form(&[name, ("version", "0.0.1")]);
-    assert_eq!(door.post(&format!("{MCP}/publish"), &publish).await.status, 400);
+    assert_eq!(
+        server.post(&format!("{MCP_PATH}/publish"), &publish).await.status,
+        400
+    );
 
-    let submitted = data(&door.post(&format!("{MCP}/submit"), &form(&[name])).await);
+    let submitted = response_data(&server.post(&format!("{MCP_PATH}/submit"), &form(&[name])).await);
     assert_eq!(
         (&submitted["status"], &submitted["latest"]),
         (&json!("online"), &json!(true))
     );
-    assert_eq!(data(&door.get(client).await)["version"], "0.0.1");
-    let offline = data(&door.post(&format!("{MCP}/offline"), &publish).await);
+    assert_eq!(response_data(&server.get(client).await)["version"], "0.0.1");
+    let offline = response_data(&server.post(&format!("{MCP_PATH}/offline"), &publish).await);
     assert_eq!(offline["status"], "offline");
-    assert_eq!(door.get(client).await.status, 404);
+    assert_eq!(server.get(client).await.status, 404);
     // The web console has the same routes under its own path prefix.
     let console = "/nacos/v3/console/ai/mcp";
-    data(&door.post(&format!("{console}/online"), &publish).await);
-    assert_eq!(data(&door.get(client).await)["version"], "0.0.1");
-    let versions = get(&door, &format!("{console}/versions"), &[name]).await;
+    response_data(&server.post(&format!("{console}/online"), &publish).await);
+    assert_eq!(response_data(&server.get(client).await)["version"], "0.0.1");
+    let versions = get(&server, &format!("{console}/versions"), &[name]).await;
     assert_eq!(versions["pageItems"][0]["status"], "online", "{versions}");
-    door.close().await;
+    server.close().await;
 }
 
 /// Sends a request as an application without a gRPC connection.
 async fn send_as_http_client(
-    door: &TestServer,
+    server: &TestServer,
     verb: &str,
     path: &str,
     fields: &[(&str, &str)],
@@ -532,15 +580,15 @@ async fn send_as_http_client(
         "{verb} /nacos/v3/client/ai/mcp/endpoints{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\
          x-nacos-client-id: program-1\r\nrequest-module: ai\r\n\r\n"
     );
-    door.raw(request).await
+    server.send_raw(request).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_client_keeps_endpoints_alive_with_heartbeats() {
-    let door = TestServer::open(&[]).await;
-    let mut client = Client::at(door.grpc_address()).await;
-    release(&mut client, "1.0.0", &tools(1)).await;
-    let unknown = send_as_http_client(&door, "PUT", "/heartbeat", &[]).await;
+    let server = TestServer::open(&[]).await;
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    release_mcp_server(&mut client, "1.0.0", &tool_spec(1)).await;
+    let unknown = send_as_http_client(&server, "PUT", "/heartbeat", &[]).await;
     assert_eq!(unknown.status, 404);
     assert!(unknown.body.contains("50404"), "it registers again: {unknown:?}");
     let address = [
@@ -549,31 +597,31 @@ async fn http_client_keeps_endpoints_alive_with_heartbeats() {
         ("port", "8080"),
         ("version", "1.0.0"),
     ];
-    let times = data(&send_as_http_client(&door, "POST", "", &address).await);
+    let times = response_data(&send_as_http_client(&server, "POST", "", &address).await);
     assert_eq!(times["heartbeatIntervalMillis"], 5_000, "{times}");
     assert_eq!(
         query_mcp(&mut client).await["backendEndpoints"][0]["address"],
         "10.0.0.7"
     );
     assert_eq!(
-        data(&send_as_http_client(&door, "PUT", "/heartbeat", &[]).await),
+        response_data(&send_as_http_client(&server, "PUT", "/heartbeat", &[]).await),
         times
     );
     // The application specifies no version when it deregisters.
-    data(&send_as_http_client(&door, "DELETE", "", &address[..3]).await);
+    response_data(&send_as_http_client(&server, "DELETE", "", &address[..3]).await);
     assert_eq!(query_mcp(&mut client).await["backendEndpoints"], json!([]));
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn endpoint_can_deregister_after_latest_version_changes() {
-    let door = TestServer::open(&[]).await;
-    let mut client = Client::at(door.grpc_address()).await;
+    let test_server = TestServer::open(&[]).await;
+    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
     let released = async |client: &mut Client, version: &str| {
-        let mut server = server(version);
+        let mut server = mcp_server_spec(version);
         server["versionDetail"]["is_latest"] = true.into();
         let body = json!({"namespaceId": "public", "mcpName": "weather", "serverSpecification": server});
-        let released = ask(client, "ReleaseMcpServerRequest", &body).await;
+        let released = send_grpc_request(client, "ReleaseMcpServerRequest", &body).await;
         assert_eq!(released["resultCode"], 200, "{released}");
     };
     released(&mut client, "1.0.0").await;
@@ -581,26 +629,31 @@ async fn endpoint_can_deregister_after_latest_version_changes() {
         "namespaceId": "public", "mcpName": "weather", "address": "10.0.0.7", "port": 8080, "version": "1.0.0",
         "type": "registerEndpoint",
     });
-    ask(&mut client, "McpServerEndpointRequest", &address).await;
+    send_grpc_request(&mut client, "McpServerEndpointRequest", &address).await;
     released(&mut client, "1.1.0").await;
     address["type"] = "deregisterEndpoint".into();
     address["version"] = Value::Null;
-    let left = ask(&mut client, "McpServerEndpointRequest", &address).await;
+    let left = send_grpc_request(&mut client, "McpServerEndpointRequest", &address).await;
     assert_eq!(left["resultCode"], 200, "{left}");
-    let first = get(&door, MCP, &[("mcpName", "weather"), ("version", "1.0.0")]).await;
+    let first = get(
+        &test_server,
+        MCP_PATH,
+        &[("mcpName", "weather"), ("version", "1.0.0")],
+    )
+    .await;
     assert_eq!(first["backendEndpoints"], json!([]), "{first}");
-    door.close().await;
+    test_server.close().await;
 }
 
 /// A router reads an MCP server, changes its tools and sends everything back.
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_round_trips_unchanged() {
-    let door = TestServer::open(&[]).await;
-    let mut client = Client::at(door.grpc_address()).await;
-    release(&mut client, "1.0.0", &tools(2)).await;
-    let read = get(&door, MCP, &[("mcpName", "weather")]).await;
+    let test_server = TestServer::open(&[]).await;
+    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
+    release_mcp_server(&mut client, "1.0.0", &tool_spec(2)).await;
+    let read = get(&test_server, MCP_PATH, &[("mcpName", "weather")]).await;
     let endpoint = json!({"type": "REF", "data": read["remoteServerConfig"]["serviceRef"]}).to_string();
-    let (server, fewer) = (read.to_string(), tools(1).to_string());
+    let (server, fewer) = (read.to_string(), tool_spec(1).to_string());
     let fields = [
         ("mcpName", "weather"),
         ("serverSpecification", server.as_str()),
@@ -608,63 +661,73 @@ async fn mcp_server_round_trips_unchanged() {
         ("endpointSpecification", endpoint.as_str()),
         ("latest", "True"),
     ];
-    assert_eq!(data(&send(&door, "PUT", MCP, &fields).await), "ok");
-    let answer = door.get(&format!("{MCP}?mcpName=weather")).await.body;
+    assert_eq!(
+        response_data(&send(&test_server, "PUT", MCP_PATH, &fields).await),
+        "ok"
+    );
+    let answer = test_server.get(&format!("{MCP_PATH}?mcpName=weather")).await.body;
     assert_eq!(answer.matches("\"toolSpec\"").count(), 1, "{answer}");
-    let found = get(&door, MCP, &[("mcpName", "weather")]).await;
-    assert_eq!(found["toolSpec"], tools(1));
-    door.close().await;
+    let found = get(&test_server, MCP_PATH, &[("mcpName", "weather")]).await;
+    assert_eq!(found["toolSpec"], tool_spec(1));
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn search_does_not_match_tool_credentials() {
-    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let mut client = Client::at(door.grpc_address()).await;
-    let mut tools = tools(1);
+    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut tools = tool_spec(1);
     tools["securitySchemes"] = json!([{"id": "key", "type": "apiKey", "defaultCredential": "sesame-7"}]);
-    release(&mut client, "1.0.0", &tools).await;
+    release_mcp_server(&mut client, "1.0.0", &tools).await;
     assert_eq!(query_mcp(&mut client).await["toolSpec"], tools);
     for search in [
         "/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=10&config_detail=sesame",
         "/nacos/v3/admin/cs/config/list?pageNo=1&pageSize=10&configDetail=*sesame*&search=blur",
         "/nacos/v3/console/rnacos/configs?content=sesame",
     ] {
-        let found = door.get(search).await;
+        let found = server.get(search).await;
         assert_eq!(found.status, 200, "{found:?}");
         assert!(!found.body.contains("mcp-tools"), "{search}: {found:?}");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skills_are_found_by_keywords() {
-    let door = TestServer::open(&[]).await;
-    data(&upload(&door, &zip(&[("tidy-up/SKILL.md", SKILL)])).await);
-    data(
-        &door
-            .post(&format!("{SKILLS}/submit"), &form(&[("skillName", "tidy-up")]))
+    let server = TestServer::open(&[]).await;
+    response_data(&upload(&server, &build_zip(&[("tidy-up/SKILL.md", SAMPLE_SKILL)])).await);
+    response_data(
+        &server
+            .post(
+                &format!("{SKILLS_PATH}/submit"),
+                &form(&[("skillName", "tidy-up")]),
+            )
             .await,
     );
     let search = async |words: &str| -> Value {
         let query = form(&[("q", words)]);
-        let found = door.get(&format!("/registry/public/api/search?{query}")).await;
+        let found = server.get(&format!("/registry/public/api/search?{query}")).await;
         serde_json::from_str(&found.body).expect("JSON")
     };
     let found = search("Folder tidies").await;
     assert_eq!(found["skills"][0]["name"], "tidy-up", "{found}");
     assert_eq!(found["skills"][0]["source"], "http://x/registry/public");
     assert_eq!(search("tidy cars").await["skills"], json!([]));
-    door.close().await;
+    server.close().await;
 }
 
 /// VS Code puts the cursor into the URL unescaped, and sends the search text only with the first page.
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_registry_client_paginates() {
-    let door = TestServer::open(&[]).await;
+    let test_server = TestServer::open(&[]).await;
     for name in ["a & b", "a/c", "a#d", "other"] {
         let server =
             json!({"name": name, "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}).to_string();
-        data(&door.post(MCP, &form(&[("serverSpecification", &server)])).await);
+        response_data(
+            &test_server
+                .post(MCP_PATH, &form(&[("serverSpecification", &server)]))
+                .await,
+        );
     }
     let (mut names, mut cursor) = (Vec::new(), String::new());
     for _ in 0..4 {
@@ -673,7 +736,7 @@ async fn mcp_registry_client_paginates() {
         } else {
             format!("cursor={cursor}")
         };
-        let answer = door
+        let answer = test_server
             .get(&format!("/v0.1/servers?limit=1&version=latest&{rest}"))
             .await;
         let page: Value = serde_json::from_str(&answer.body).expect("JSON");
@@ -686,6 +749,12 @@ async fn mcp_registry_client_paginates() {
         }
     }
     assert_eq!(names, ["a & b", "a#d", "a/c"]);
-    assert_eq!(door.get("/v0.1/servers/a%2Fc/versions/latest").await.status, 200);
-    door.close().await;
+    assert_eq!(
+        test_server
+            .get("/v0.1/servers/a%2Fc/versions/latest")
+            .await
+            .status,
+        200
+    );
+    test_server.close().await;
 }

@@ -3,11 +3,11 @@
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{PASSWORD, administrator, server_with_auth, token, user};
+use support::accounts::{PASSWORD, admin_token, create_user, server_with_auth, token};
 use support::test_server::{HttpResponse, TestServer};
-use support::wait::until;
+use support::wait::wait_until;
 
-const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
+const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
 
 /// A client of a server that requires authentication.
 #[derive(Clone, Copy)]
@@ -31,10 +31,10 @@ impl AiClient<'_> {
         let request = format!(
             "{verb} {base}{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\r\n"
         );
-        self.door.raw(request).await
+        self.door.send_raw(request).await
     }
 
-    async fn data(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Value {
+    async fn request_data(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Value {
         let answer = self.send(verb, path, fields).await;
         assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
         serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
@@ -72,30 +72,30 @@ impl AiClient<'_> {
     }
 
     /// Publishes the proposal that a request has opened.
-    async fn publish(self, proposed: &HttpResponse) {
+    async fn publish_proposal(self, proposed: &HttpResponse) {
         let answer: Value = serde_json::from_str(&proposed.body).expect("JSON");
         let id = answer["data"]["proposal"]
             .as_u64()
             .unwrap_or_else(|| panic!("{answer}"));
-        let all = self.data("GET", PROPOSALS, &[]).await;
+        let all = self.request_data("GET", PROPOSALS_PATH, &[]).await;
         let open = all.as_array().expect("a list").iter().find(|it| it["id"] == id);
         let (id, revision) = (id.to_string(), open.expect("it is open")["revision"].to_string());
         let fields = [("id", &*id), ("revision", &revision), ("action", "publish")];
-        self.data("PUT", PROPOSALS, &fields).await;
+        self.request_data("PUT", PROPOSALS_PATH, &fields).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn direct_endpoint_changes_only_on_commit() {
-    let door = server_with_auth().await;
-    let token = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let token = token(&server, "nacos").await;
     let admin = AiClient {
-        door: &door,
+        door: &server,
         token: &token,
     };
-    let dana = user(&door, &token, "dana", "public:*:ai/pay", "r").await;
+    let dana = create_user(&server, &token, "dana", "public:*:ai/pay", "r").await;
     let reader = AiClient {
-        door: &door,
+        door: &server,
         token: &dana,
     };
     let (dry, proposed) = (
@@ -112,8 +112,8 @@ async fn direct_endpoint_changes_only_on_commit() {
     );
     let proposal = reader.release("POST", "mcp", "1", "10.0.0.1", &proposed).await;
     assert!(admin.addresses("1").await.is_empty());
-    admin.publish(&proposal).await;
-    until("the published server has its address", async || {
+    admin.publish_proposal(&proposal).await;
+    wait_until("the published server has its address", async || {
         admin.addresses("1").await == ["10.0.0.1"]
     })
     .await;
@@ -122,8 +122,8 @@ async fn direct_endpoint_changes_only_on_commit() {
         .send("DELETE", "mcp", &[&proposed[..], &[("mcpName", "pay")]].concat())
         .await;
     assert_eq!(admin.addresses("1").await, ["10.0.0.1"]);
-    admin.publish(&proposal).await;
-    until("the deleted server has no service", async || {
+    admin.publish_proposal(&proposal).await;
+    wait_until("the deleted server has no service", async || {
         admin.addresses("1").await.is_empty()
     })
     .await;
@@ -137,7 +137,7 @@ async fn direct_endpoint_changes_only_on_commit() {
         ("rules", r#"[{"groupName":"mcp-server","approvals":1}]"#),
     ];
     admin
-        .data("PUT", "/nacos/v3/console/rnacos/approvals", &rules)
+        .request_data("PUT", "/nacos/v3/console/rnacos/approvals", &rules)
         .await;
     for (version, more) in [("2", &[][..]), ("3", &[]), ("2", &dry)] {
         assert_ne!(
@@ -150,20 +150,20 @@ async fn direct_endpoint_changes_only_on_commit() {
     }
     assert_eq!(admin.addresses("2").await, ["10.0.0.2"]);
     assert!(admin.addresses("3").await.is_empty());
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_can_propose_prompt_and_agent() {
-    let door = server_with_auth().await;
-    let token = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let token = token(&server, "nacos").await;
     let admin = AiClient {
-        door: &door,
+        door: &server,
         token: &token,
     };
-    let dana = user(&door, &token, "dana", "public:*:ai/*", "r").await;
+    let dana = create_user(&server, &token, "dana", "public:*:ai/*", "r").await;
     let reader = AiClient {
-        door: &door,
+        door: &server,
         token: &dana,
     };
     let card = json!({"name": "it", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://a/", "preferredTransport": "JSONRPC"});
@@ -186,26 +186,26 @@ async fn reader_can_propose_prompt_and_agent() {
             )
             .await;
         assert_eq!(reader.send("GET", read, &named).await.status, 404);
-        admin.publish(&proposal).await;
-        reader.data("GET", read, &named).await;
+        admin.publish_proposal(&proposal).await;
+        reader.request_data("GET", read, &named).await;
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_operator_can_enable_mcp_server() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let anybody = AiClient {
-        door: &door,
+        door: &server,
         token: "",
     };
     let (client, named) = ("/nacos/v3/client/ai/mcp", ("mcpName", "pay"));
     anybody.release("POST", client, "1", "10.0.0.1", &[]).await;
     anybody
-        .data("PUT", "mcp/status", &[named, ("enabled", "false")])
+        .request_data("PUT", "mcp/status", &[named, ("enabled", "false")])
         .await;
     anybody
-        .data("POST", "mcp/offline", &[named, ("version", "1")])
+        .request_data("POST", "mcp/offline", &[named, ("version", "1")])
         .await;
     for (version, more) in [("2", &[("createDraft", "true")][..]), ("3", &[])] {
         assert_eq!(
@@ -223,20 +223,26 @@ async fn only_operator_can_enable_mcp_server() {
             .status,
         200
     );
-    anybody.data("POST", "mcp/submit", &[named]).await;
-    assert_eq!(anybody.data("GET", "mcp", &[named]).await["enabled"], false);
+    anybody.request_data("POST", "mcp/submit", &[named]).await;
+    assert_eq!(
+        anybody.request_data("GET", "mcp", &[named]).await["enabled"],
+        false
+    );
     anybody
-        .data("PUT", "mcp/status", &[named, ("enabled", "true")])
+        .request_data("PUT", "mcp/status", &[named, ("enabled", "true")])
         .await;
-    assert_eq!(anybody.data("GET", "mcp", &[named]).await["enabled"], true);
-    door.close().await;
+    assert_eq!(
+        anybody.request_data("GET", "mcp", &[named]).await["enabled"],
+        true
+    );
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn verbatim_copy_of_mcp_server_has_own_endpoints() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let anybody = AiClient {
-        door: &door,
+        door: &server,
         token: "",
     };
     let id = "3f2b8c1e-0000-4000-8000-000000000001";
@@ -255,9 +261,9 @@ async fn verbatim_copy_of_mcp_server_has_own_endpoints() {
             "true"
         );
     }
-    let found = anybody.data("GET", "mcp", &[("mcpName", "pay")]).await;
+    let found = anybody.request_data("GET", "mcp", &[("mcpName", "pay")]).await;
     assert_eq!(found["remoteServerConfig"]["serviceRef"]["namespaceId"], "public");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,27 +273,27 @@ async fn private_entry_is_indistinguishable_from_missing() {
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
     ];
-    let door = TestServer::open(&settings).await;
-    let token = administrator(&door).await;
+    let server = TestServer::open(&settings).await;
+    let token = admin_token(&server).await;
     let admin = AiClient {
-        door: &door,
+        door: &server,
         token: &token,
     };
-    let dana = user(&door, &token, "dana", "public:*:ai/other", "rw").await;
+    let dana = create_user(&server, &token, "dana", "public:*:ai/other", "rw").await;
     assert_eq!(
         admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         200
     );
     let card = json!({"skillMd": "---\nname: pay\ndescription: Pays\n---\n"}).to_string();
     admin
-        .data(
+        .request_data(
             "POST",
             "skills/draft",
             &[("skillCard", &card), ("publish", "true")],
         )
         .await;
     admin
-        .data(
+        .request_data(
             "POST",
             "prompt/draft",
             &[("promptKey", "pay"), ("template", "Pay"), ("publish", "true")],
@@ -313,7 +319,7 @@ async fn private_entry_is_indistinguishable_from_missing() {
                     .map(|it| (it, name))
                     .to_vec();
                 fields.extend([("basedOnVersion", "0.0.1"), ("keep", "1")]);
-                let answer = AiClient { door: &door, token }
+                let answer = AiClient { door: &server, token }
                     .send(verb, &path.replace("NAME", name), &fields)
                     .await;
                 answers.push((answer.status, answer.body.replace(name, "NAME")));
@@ -324,15 +330,15 @@ async fn private_entry_is_indistinguishable_from_missing() {
             );
         }
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_route_leaves_mcp_server_with_partial_versions() {
-    let door = server_with_auth().await;
-    let token = token(&door, "nacos").await;
+    let test_server = server_with_auth().await;
+    let token = token(&test_server, "nacos").await;
     let admin = AiClient {
-        door: &door,
+        door: &test_server,
         token: &token,
     };
     assert_eq!(
@@ -344,7 +350,7 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         200
     );
     let audit = admin
-        .data(
+        .request_data(
             "GET",
             "/nacos/v3/console/rnacos/audit",
             &[("action", "config.publish")],
@@ -360,10 +366,10 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
          content-type: application/json\r\ncontent-length: {}\r\n\r\n{undo}",
         undo.len()
     );
-    let undone = door.raw(request).await.body;
+    let undone = test_server.send_raw(request).await.body;
     assert!(undone.contains("keep") && !undone.contains("remove"), "{undone}");
     let server = admin
-        .data("GET", "mcp", &[("mcpName", "pay"), ("version", "2")])
+        .request_data("GET", "mcp", &[("mcpName", "pay"), ("version", "2")])
         .await;
 
     // In the year 2096.
@@ -383,7 +389,7 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
     ];
     let refused = admin.send("PUT", "mcp", &fields).await;
     assert!(refused.body.contains("cannot rename"), "{refused:?}");
-    door.close().await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -392,10 +398,10 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "3"),
     ];
-    let door = TestServer::open(&settings).await;
-    administrator(&door).await;
+    let server = TestServer::open(&settings).await;
+    admin_token(&server).await;
     let stranger = AiClient {
-        door: &door,
+        door: &server,
         token: "",
     };
     let proposed = [("propose", "true")];
@@ -404,8 +410,8 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
         .await;
     assert!(refused.body.contains("proposals require a login"), "{refused:?}");
     let offered = stranger
-        .data("GET", "/nacos/v3/client/ai/capabilities", &[])
+        .request_data("GET", "/nacos/v3/client/ai/capabilities", &[])
         .await;
     assert_eq!(offered["capabilities"]["releaseRoutes"], false);
-    door.close().await;
+    server.close().await;
 }

@@ -11,16 +11,16 @@ use std::process::Stdio;
 use proto::nacos::config::{ConfigPublishRequest, ConfigRemoveRequest};
 use serde_json::Value;
 
-use crate::ldap::{ldap_account, server_with, token_of};
-use support::accounts::{assert_matches_fixture, token, user};
+use crate::ldap::{ldap_account, login_token, server_with_settings};
+use support::accounts::{assert_matches_fixture, create_user, token};
 use support::directory::MockDirectory;
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 
 const APPROVAL_REQUIRED_MESSAGE: &str = "others must approve this change first";
-const IDENTITY: (&str, &str) = ("X-Automation", "a secret of some length");
-const PROPOSALS: &str = "/v3/console/rnacos/proposals";
-const RULE: &str = "%5B%7B%22approvals%22%3A1%7D%5D";
+const SERVER_IDENTITY_HEADER: (&str, &str) = ("X-Automation", "a secret of some length");
+const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
+const ENCODED_APPROVAL_RULE: &str = "%5B%7B%22approvals%22%3A1%7D%5D";
 
 /// Config and namespace routes that do not change any data that clients read.
 const EXEMPT_ROUTES: [&str; 18] = [
@@ -82,11 +82,11 @@ fn zip() -> Vec<u8> {
 
 /// Returns all write paths, given the IDs of the config `a` and of a config with the same name elsewhere.
 fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
-    const NAME: &str = "dataId=a&groupName=g&namespaceId=prod";
-    const OLD: &str = "dataId=a&group=g&tenant=prod";
-    const BATCH: &str = "namespaceId=prod&changes=%5B%7B%22groupName%22%3A%22g%22%2C%22dataId%22%3A%22a%22%2C%22content%22%3A%22x%22%7D%5D";
-    let new = format!("{NAME}&content=x");
-    let old = format!("{OLD}&content=x");
+    const V3_CONFIG_PARAMS: &str = "dataId=a&groupName=g&namespaceId=prod";
+    const V1_CONFIG_PARAMS: &str = "dataId=a&group=g&tenant=prod";
+    const BATCH_PARAMS: &str = "namespaceId=prod&changes=%5B%7B%22groupName%22%3A%22g%22%2C%22dataId%22%3A%22a%22%2C%22content%22%3A%22x%22%7D%5D";
+    let new = format!("{V3_CONFIG_PARAMS}&content=x");
+    let old = format!("{V1_CONFIG_PARAMS}&content=x");
     let gray = format!("{new}&grayName=n&grayType=beta&grayRuleExp=10.0.0.1");
     let into = "namespaceId=prod&policy=OVERWRITE";
     let sent = |way: WritePath, kind, body| WritePath { kind, body, ..way };
@@ -117,31 +117,41 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
             "end of a variant",
             "DELETE",
             "/v3/admin/cs/config/gray",
-            format!("{NAME}&grayName=old"),
+            format!("{V3_CONFIG_PARAMS}&grayName=old"),
         ),
         write_path(
             "end of a variant, console",
             "DELETE",
             "/v3/console/cs/config/gray",
-            format!("{NAME}&grayName=old"),
+            format!("{V3_CONFIG_PARAMS}&grayName=old"),
         ),
-        write_path("end of a beta", "DELETE", "/v3/admin/cs/config/beta", NAME),
+        write_path(
+            "end of a beta",
+            "DELETE",
+            "/v3/admin/cs/config/beta",
+            V3_CONFIG_PARAMS,
+        ),
         write_path(
             "end of a beta, console",
             "DELETE",
             "/v3/console/cs/config/beta",
-            NAME,
+            V3_CONFIG_PARAMS,
         ),
         write_path(
             "description",
             "PUT",
             "/v3/admin/cs/config/metadata",
-            format!("{NAME}&desc=x"),
+            format!("{V3_CONFIG_PARAMS}&desc=x"),
         ),
-        write_path("delete", "DELETE", "/v3/admin/cs/config", NAME),
-        write_path("delete, console", "DELETE", "/v3/console/cs/config", NAME),
-        write_path("delete, v2", "DELETE", "/v2/cs/config", OLD),
-        write_path("delete, v1", "DELETE", "/v1/cs/configs", OLD),
+        write_path("delete", "DELETE", "/v3/admin/cs/config", V3_CONFIG_PARAMS),
+        write_path(
+            "delete, console",
+            "DELETE",
+            "/v3/console/cs/config",
+            V3_CONFIG_PARAMS,
+        ),
+        write_path("delete, v2", "DELETE", "/v2/cs/config", V1_CONFIG_PARAMS),
+        write_path("delete, v1", "DELETE", "/v1/cs/configs", V1_CONFIG_PARAMS),
         write_path(
             "batch removal",
             "DELETE",
@@ -154,8 +164,18 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
             "/v3/admin/cs/config/batch",
             format!("ids={id}"),
         ),
-        write_path("batch, promote", "POST", "/v3/admin/cs/config/batch", BATCH),
-        write_path("batch, console", "POST", "/v3/console/cs/config/batch", BATCH),
+        write_path(
+            "batch, promote",
+            "POST",
+            "/v3/admin/cs/config/batch",
+            BATCH_PARAMS,
+        ),
+        write_path(
+            "batch, console",
+            "POST",
+            "/v3/console/cs/config/batch",
+            BATCH_PARAMS,
+        ),
         sent(
             write_path("release", "POST", "/v3/admin/rnacos/releases", ""),
             "application/json",
@@ -229,7 +249,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
     ]
 }
 
-async fn send(door: &TestServer, header: &str, way: &WritePath) -> HttpResponse {
+async fn send(server: &TestServer, header: &str, way: &WritePath) -> HttpResponse {
     let head = format!(
         "{} /nacos{}?{} HTTP/1.1\r\nhost: x\r\n{header}\r\ncontent-type: {}\r\ncontent-length: {}\r\n\r\n",
         way.verb,
@@ -238,11 +258,11 @@ async fn send(door: &TestServer, header: &str, way: &WritePath) -> HttpResponse 
         way.kind,
         way.body.len()
     );
-    door.raw([head.as_bytes(), &way.body].concat()).await
+    server.send_raw([head.as_bytes(), &way.body].concat()).await
 }
 
-async fn send_ok(door: &TestServer, header: &str, way: WritePath) -> Value {
-    let answer = send(door, header, &way).await;
+async fn send_ok(server: &TestServer, header: &str, way: WritePath) -> Value {
+    let answer = send(server, header, &way).await;
     assert_eq!(answer.status, 200, "{} {}: {answer:?}", way.verb, way.route);
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
     // The old API returns `true`.
@@ -254,18 +274,23 @@ fn bearer(token: &str) -> String {
 }
 
 /// Returns the namespace's data as clients see it, and its approval rule.
-async fn state(door: &TestServer, admin: &str) -> Vec<Value> {
+async fn visible_state(server: &TestServer, admin: &str) -> Vec<Value> {
     let name = "dataId=a&groupName=g&namespaceId=prod";
     let mut found = vec![
-        send_ok(door, admin, write_path("", "GET", "/v3/console/cs/config", name)).await,
         send_ok(
-            door,
+            server,
+            admin,
+            write_path("", "GET", "/v3/console/cs/config", name),
+        )
+        .await,
+        send_ok(
+            server,
             admin,
             write_path("", "GET", "/v3/console/cs/config/gray", name),
         )
         .await,
         send_ok(
-            door,
+            server,
             admin,
             write_path("", "GET", "/v3/console/rnacos/approvals", "namespaceId=prod"),
         )
@@ -273,7 +298,7 @@ async fn state(door: &TestServer, admin: &str) -> Vec<Value> {
             .take(),
     ];
     let mut namespaces = send_ok(
-        door,
+        server,
         admin,
         write_path("", "GET", "/v3/admin/core/namespace/list", ""),
     )
@@ -285,7 +310,7 @@ async fn state(door: &TestServer, admin: &str) -> Vec<Value> {
 }
 
 /// Resets the config `a`, one of its gray versions, and the approval rule to their initial state.
-async fn prepare(door: &TestServer, emergency: &str) -> Vec<Value> {
+async fn reset_config_and_rule(server: &TestServer, emergency: &str) -> Vec<Value> {
     let why = "emergencyReason=setting%20up";
     let namespace = write_path(
         "",
@@ -293,23 +318,23 @@ async fn prepare(door: &TestServer, emergency: &str) -> Vec<Value> {
         "/v3/admin/core/namespace",
         "customNamespaceId=prod&namespaceName=prod",
     );
-    let _known = send(door, emergency, &namespace).await;
+    let _known = send(server, emergency, &namespace).await;
     let text = format!("dataId=a&groupName=g&namespaceId=prod&content=one&{why}");
     send_ok(
-        door,
+        server,
         emergency,
         write_path("", "POST", "/v3/admin/cs/config", &*text),
     )
     .await;
     let gray = format!("{text}&grayName=old&grayType=tag&grayRuleExp=t");
     send_ok(
-        door,
+        server,
         emergency,
         write_path("", "POST", "/v3/admin/cs/config/gray", gray),
     )
     .await;
     send_ok(
-        door,
+        server,
         emergency,
         write_path(
             "",
@@ -319,18 +344,18 @@ async fn prepare(door: &TestServer, emergency: &str) -> Vec<Value> {
         ),
     )
     .await;
-    let rule = format!("namespaceId=prod&rules={RULE}&{why}");
+    let rule = format!("namespaceId=prod&rules={ENCODED_APPROVAL_RULE}&{why}");
     send_ok(
-        door,
+        server,
         emergency,
         write_path("", "PUT", "/v3/console/rnacos/approvals", rule),
     )
     .await;
-    state(door, emergency).await
+    visible_state(server, emergency).await
 }
 
 /// Classifies the outcome of a request in one word.
-fn verdict(answer: &str, is_changed: bool) -> &'static str {
+fn classify_outcome(answer: &str, is_changed: bool) -> &'static str {
     match (is_changed, answer.contains(APPROVAL_REQUIRED_MESSAGE)) {
         (true, _) => "CHANGED",
         (false, true) => "refused",
@@ -339,15 +364,15 @@ fn verdict(answer: &str, is_changed: bool) -> &'static str {
 }
 
 /// Runs a config command as a CLI user would.
-async fn command(door: &TestServer, folder: &str, token: Option<&str>, arguments: &[&str]) -> String {
-    let address = door.address();
+async fn command(server: &TestServer, dir: &str, token: Option<&str>, arguments: &[&str]) -> String {
+    let address = server.address();
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     command
         .env_clear()
-        .env("RNACOS_DATA_DIR", folder)
+        .env("RNACOS_DATA_DIR", dir)
         .env("RNACOS_SDK_HOST", "127.0.0.1")
         .env("RNACOS_HTTP_PORT", address.port().to_string())
-        .env("RNACOS_GRPC_PORT", door.grpc_address().port().to_string())
+        .env("RNACOS_GRPC_PORT", server.grpc_address().port().to_string())
         .args(arguments)
         .stdin(Stdio::null());
     if let Some(token) = token {
@@ -361,7 +386,7 @@ async fn command(door: &TestServer, folder: &str, token: Option<&str>, arguments
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_emergency_bypasses_approval_rule() {
-    let directory = MockDirectory::with(&[
+    let directory = MockDirectory::start_with_entries(&[
         ldap_account("lin", "hers", "shop"),
         ldap_account("night", "dark", "ops"),
     ])
@@ -370,27 +395,27 @@ async fn only_emergency_bypasses_approval_rule() {
     let dir = folder.path().display().to_string();
     let settings = [
         ("RNACOS_DATA_DIR", dir.as_str()),
-        ("RNACOS_SERVER_IDENTITY_KEY", IDENTITY.0),
-        ("RNACOS_SERVER_IDENTITY_VALUE", IDENTITY.1),
+        ("RNACOS_SERVER_IDENTITY_KEY", SERVER_IDENTITY_HEADER.0),
+        ("RNACOS_SERVER_IDENTITY_VALUE", SERVER_IDENTITY_HEADER.1),
     ];
-    let door = server_with(&directory, &settings).await;
-    let admin_token = token(&door, "nacos").await;
+    let server = server_with_settings(&directory, &settings).await;
+    let admin_token = token(&server, "nacos").await;
     let admin = bearer(&admin_token);
-    let writer = user(&door, &admin_token, "writer", "*:*:*", "rw").await;
+    let writer = create_user(&server, &admin_token, "writer", "*:*:*", "rw").await;
     // Members of the group `ops` are administrators.
-    let night = token_of(&door, "night", "dark").await;
+    let night = login_token(&server, "night", "dark").await;
     let bind = write_path("", "POST", "/v1/auth/roles", "role=ROLE_EMERGENCY&username=night");
-    assert_eq!(send(&door, &admin, &bind).await.status, 200);
+    assert_eq!(send(&server, &admin, &bind).await.status, 200);
     let grant = write_path(
         "",
         "POST",
         "/v1/auth/permissions",
         "role=shop&resource=*:*:*&action=rw",
     );
-    assert_eq!(send(&door, &admin, &grant).await.status, 200);
-    let linked = token_of(&door, "lin", "hers").await;
+    assert_eq!(send(&server, &admin, &grant).await.status, 200);
+    let linked = login_token(&server, "lin", "hers").await;
     let made = send_ok(
-        &door,
+        &server,
         &admin,
         write_path(
             "",
@@ -403,7 +428,7 @@ async fn only_emergency_bypasses_approval_rule() {
     let api = made["token"].as_str().expect("a token").to_owned();
     let night = bearer(&night);
     send_ok(
-        &door,
+        &server,
         &admin,
         write_path(
             "",
@@ -414,7 +439,7 @@ async fn only_emergency_bypasses_approval_rule() {
     )
     .await;
     let other = send_ok(
-        &door,
+        &server,
         &admin,
         write_path("", "GET", "/v3/admin/cs/config", "dataId=a&groupName=g"),
     )
@@ -427,7 +452,11 @@ async fn only_emergency_bypasses_approval_rule() {
         ("user", bearer(&writer), ""),
         ("company", bearer(&linked), ""),
         ("token", bearer(&api), ""),
-        ("identity", format!("{}: {}", IDENTITY.0, IDENTITY.1), ""),
+        (
+            "identity",
+            format!("{}: {}", SERVER_IDENTITY_HEADER.0, SERVER_IDENTITY_HEADER.1),
+            "",
+        ),
         ("night", night.clone(), ""),
         ("admin+why", admin.clone(), "&emergencyReason=fire"),
         ("token+why", bearer(&api), "&emergencyReason=fire"),
@@ -441,7 +470,7 @@ async fn only_emergency_bypasses_approval_rule() {
     for (who, ..) in &clients {
         write!(table, "{who:<14}").expect("a text");
     }
-    let mut before = prepare(&door, &night).await;
+    let mut before = reset_config_and_rule(&server, &night).await;
     let count = write_paths("", "").len();
     for at in 0..count {
         for (column, (who, header, why)) in clients.iter().enumerate() {
@@ -450,9 +479,9 @@ async fn only_emergency_bypasses_approval_rule() {
                 write!(table, "\n{:<28}", way.name).expect("a text");
             }
             way.query.push_str(why);
-            let answer = send(&door, header, &way).await;
-            let is_changed = state(&door, &admin).await != before;
-            let became = verdict(&answer.body, is_changed);
+            let answer = send(&server, header, &way).await;
+            let is_changed = visible_state(&server, &admin).await != before;
+            let became = classify_outcome(&answer.body, is_changed);
             write!(table, "{became:<14}").expect("a text");
             assert_eq!(
                 is_changed,
@@ -461,22 +490,22 @@ async fn only_emergency_bypasses_approval_rule() {
                 way.name
             );
             if is_changed {
-                before = prepare(&door, &night).await;
+                before = reset_config_and_rule(&server, &night).await;
             }
         }
     }
     table.push_str("\n\n");
-    grpc(&door, &admin_token, &mut table).await;
+    record_grpc_results(&server, &admin_token, &mut table).await;
     let older = "dataId=a&groupName=g&namespaceId=prod&content=older&emergencyReason=fire";
     send_ok(
-        &door,
+        &server,
         &night,
         write_path("", "POST", "/v3/admin/cs/config", older),
     )
     .await;
-    let before = prepare(&door, &night).await;
-    commands(
-        &door,
+    let before = reset_config_and_rule(&server, &night).await;
+    record_cli_results(
+        &server,
         &dir,
         &[
             ("administrator", Some(&*admin_token)),
@@ -486,14 +515,14 @@ async fn only_emergency_bypasses_approval_rule() {
         &mut table,
     )
     .await;
-    assert_eq!(state(&door, &admin).await, before);
+    assert_eq!(visible_state(&server, &admin).await, before);
     let lines: Vec<&str> = table.lines().map(str::trim_end).collect();
     assert_matches_fixture("approvals.txt", &(lines.join("\n") + "\n"));
-    door.close().await;
+    server.close().await;
 }
 
-async fn grpc(door: &TestServer, token: &str, table: &mut String) {
-    let mut sdk = Client::at(door.grpc_address()).await;
+async fn record_grpc_results(server: &TestServer, token: &str, table: &mut String) {
+    let mut sdk = Client::connect_to_address(server.grpc_address()).await;
     let login = [("accessToken", token)];
     let publish = ConfigPublishRequest {
         data_id: "a".into(),
@@ -509,19 +538,30 @@ async fn grpc(door: &TestServer, token: &str, table: &mut String) {
         ..ConfigRemoveRequest::default()
     };
     for (name, answer) in [
-        ("gRPC, publish", sdk.ask_with(&publish, &login).await),
-        ("gRPC, remove", sdk.ask_with(&remove, &login).await),
+        (
+            "gRPC, publish",
+            sdk.send_request_with_headers(&publish, &login).await,
+        ),
+        (
+            "gRPC, remove",
+            sdk.send_request_with_headers(&remove, &login).await,
+        ),
     ] {
-        let became = verdict(&answer.body.to_string(), false);
+        let became = classify_outcome(&answer.body.to_string(), false);
         writeln!(table, "{name:<28}{became}").expect("a text");
     }
 }
 
-async fn commands(door: &TestServer, folder: &str, clients: &[(&str, Option<&str>)], table: &mut String) {
-    let file = format!("{folder}/text");
+async fn record_cli_results(
+    server: &TestServer,
+    dir: &str,
+    clients: &[(&str, Option<&str>)],
+    table: &mut String,
+) {
+    let file = format!("{dir}/text");
     std::fs::write(&file, "from a file").expect("a file");
     let first = ["config", "history", "a", "-g", "g", "-n", "prod", "--json"];
-    let history = command(door, folder, clients[0].1, &first).await;
+    let history = command(server, dir, clients[0].1, &first).await;
     let history: Value = serde_json::from_str(&history).expect("JSON");
     let versions = history.as_array().expect("a list");
     // The newest stable version is the current content.
@@ -540,9 +580,9 @@ async fn commands(door: &TestServer, folder: &str, clients: &[(&str, Option<&str
         write!(table, "{name:<28}").expect("a text");
         for (who, token) in clients {
             let arguments = [&["config"][..], &arguments].concat();
-            let told = command(door, folder, *token, &arguments).await;
-            let became = verdict(&told, false);
-            assert_eq!(became, "refused", "{name} by {who}: {told}");
+            let reported = command(server, dir, *token, &arguments).await;
+            let became = classify_outcome(&reported, false);
+            assert_eq!(became, "refused", "{name} by {who}: {reported}");
             write!(table, "{:<24}", format!("{who}: {became}")).expect("a text");
         }
         table.push('\n');
@@ -576,23 +616,23 @@ fn every_config_route_is_covered() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_reports_changes_that_need_approval() {
-    let directory = MockDirectory::with(&[]).await;
-    let door = server_with(&directory, &[]).await;
-    let admin = bearer(&token(&door, "nacos").await);
+    let directory = MockDirectory::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = bearer(&token(&server, "nacos").await);
     let bind = write_path("", "POST", "/v1/auth/roles", "role=ROLE_EMERGENCY&username=nacos");
-    assert_eq!(send(&door, &admin, &bind).await.status, 200);
-    let before = prepare(&door, &admin).await;
+    assert_eq!(send(&server, &admin, &bind).await.status, 200);
+    let before = reset_config_and_rule(&server, &admin).await;
     let imports = write_paths("0", "0").into_iter();
     for mut import in imports.filter(|way| ["zip import, console", "restore"].contains(&way.name)) {
         import.query.push_str("&dryRun=true");
-        let answer = send(&door, &admin, &import).await;
+        let answer = send(&server, &admin, &import).await;
         assert!(
             answer.body.contains(APPROVAL_REQUIRED_MESSAGE),
             "{}: {answer:?}",
             import.name
         );
         import.query.push_str("&emergencyReason=fire");
-        let answer = send(&door, &admin, &import).await;
+        let answer = send(&server, &admin, &import).await;
         assert_eq!(answer.status, 200, "{}: {answer:?}", import.name);
         assert!(
             !answer.body.contains(APPROVAL_REQUIRED_MESSAGE),
@@ -600,20 +640,20 @@ async fn dry_run_reports_changes_that_need_approval() {
             import.name
         );
     }
-    assert_eq!(state(&door, &admin).await, before);
+    assert_eq!(visible_state(&server, &admin).await, before);
 }
 
 /// The full path of a change from the first draft to the clients, with a second user as the approver.
 #[tokio::test(flavor = "multi_thread")]
 async fn proposal_is_approved_published_and_audited() {
-    let directory = MockDirectory::with(&[]).await;
-    let door = server_with(&directory, &[]).await;
-    let admin_token = token(&door, "nacos").await;
+    let directory = MockDirectory::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin_token = token(&server, "nacos").await;
     let admin = bearer(&admin_token);
-    let reader = bearer(&user(&door, &admin_token, "rita", "public:*:*", "r").await);
-    let writer = bearer(&user(&door, &admin_token, "will", "public:*:*", "rw").await);
+    let reader = bearer(&create_user(&server, &admin_token, "rita", "public:*:*", "r").await);
+    let writer = bearer(&create_user(&server, &admin_token, "will", "public:*:*", "rw").await);
     send_ok(
-        &door,
+        &server,
         &admin,
         write_path(
             "",
@@ -624,13 +664,13 @@ async fn proposal_is_approved_published_and_audited() {
     )
     .await;
     send_ok(
-        &door,
+        &server,
         &admin,
         write_path(
             "",
             "PUT",
             "/v3/console/rnacos/approvals",
-            format!("namespaceId=public&rules={RULE}"),
+            format!("namespaceId=public&rules={ENCODED_APPROVAL_RULE}"),
         ),
     )
     .await;
@@ -642,24 +682,24 @@ async fn proposal_is_approved_published_and_audited() {
             r#"{{"reason":"more","changes":[{{"groupName":"g","dataId":"a","content":"two","md5":"{md5}"}}]{more}}}"#
         )
         .into_bytes(),
-        ..write_path("", "POST", PROPOSALS, "")
+        ..write_path("", "POST", PROPOSALS_PATH, "")
     }
     };
     // A user with only read permission can propose a change, but cannot schedule it.
     assert_eq!(
-        send(&door, &reader, &save(r#","atMs":99999999999999"#))
+        send(&server, &reader, &save(r#","atMs":99999999999999"#))
             .await
             .status,
         403
     );
-    let id = send_ok(&door, &reader, save("")).await["id"]
+    let id = send_ok(&server, &reader, save("")).await["id"]
         .as_u64()
         .expect("a number");
     let decide = |action: &str| {
         write_path(
             "",
             "PUT",
-            PROPOSALS,
+            PROPOSALS_PATH,
             format!("id={id}&revision={id}&action={action}"),
         )
     };
@@ -668,39 +708,39 @@ async fn proposal_is_approved_published_and_audited() {
         (&writer, "publish", "needs more approvals"),
         (&reader, "publish", "authorization failed"),
     ] {
-        let refused = send(&door, who, &decide(action)).await;
+        let refused = send(&server, who, &decide(action)).await;
         assert!(
             refused.status != 200 && refused.body.contains(why),
             "{action}: {refused:?}"
         );
     }
     send_ok(
-        &door,
+        &server,
         &reader,
         write_path(
             "",
             "PUT",
-            PROPOSALS,
+            PROPOSALS_PATH,
             format!("id={id}&action=comment&text=please"),
         ),
     )
     .await;
-    send_ok(&door, &writer, decide("approve")).await;
-    let listed = send_ok(&door, &reader, write_path("", "GET", PROPOSALS, "")).await;
+    send_ok(&server, &writer, decide("approve")).await;
+    let listed = send_ok(&server, &reader, write_path("", "GET", PROPOSALS_PATH, "")).await;
     assert_eq!(
         (&listed[0]["isApproved"], &listed[0]["canPublish"]),
         (&true.into(), &false.into())
     );
-    send_ok(&door, &writer, decide("publish")).await;
+    send_ok(&server, &writer, decide("publish")).await;
     let live = send_ok(
-        &door,
+        &server,
         &admin,
         write_path("", "GET", "/v3/admin/cs/config", "dataId=a&groupName=g"),
     )
     .await;
     assert_eq!(live["content"], "two");
-    let told = send_ok(
-        &door,
+    let reported = send_ok(
+        &server,
         &admin,
         write_path("", "GET", "/v3/console/rnacos/audit", "pageNo=1&pageSize=10"),
     )
@@ -712,14 +752,14 @@ async fn proposal_is_approved_published_and_audited() {
         "proposal.publish",
         &format!("public:g:config/a proposal {id}"),
     ] {
-        assert!(told.contains(part), "{part} in {told}");
+        assert!(reported.contains(part), "{part} in {reported}");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_with_older_nodes_reports_approvals_unsupported() {
-    let door = TestServer::open(&[
+    let server = TestServer::open(&[
         ("RNACOS_FEATURE_LEVEL_MAX", "2"),
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ])
@@ -727,12 +767,12 @@ async fn cluster_with_older_nodes_reports_approvals_unsupported() {
     let open = WritePath {
         kind: "application/json",
         body: br#"{"changes":[{"groupName":"g","dataId":"a","content":"two"}]}"#.to_vec(),
-        ..write_path("", "POST", PROPOSALS, "")
+        ..write_path("", "POST", PROPOSALS_PATH, "")
     };
-    let rule = format!("namespaceId=public&rules={RULE}");
+    let rule = format!("namespaceId=public&rules={ENCODED_APPROVAL_RULE}");
     let rule = write_path("", "PUT", "/v3/console/rnacos/approvals", rule);
     for way in [open, rule] {
-        let answer = send(&door, "x-none: 1", &way).await;
+        let answer = send(&server, "x-none: 1", &way).await;
         let says = "need feature level 3, which is enabled once every node of the cluster runs this version";
         assert!(
             answer.status == 503 && answer.body.contains(says),
@@ -746,6 +786,6 @@ async fn cluster_with_older_nodes_reports_approvals_unsupported() {
         "/v3/admin/cs/config",
         "dataId=a&groupName=g&content=one",
     );
-    send_ok(&door, "x-none: 1", text).await;
-    door.close().await;
+    send_ok(&server, "x-none: 1", text).await;
+    server.close().await;
 }

@@ -21,11 +21,11 @@ use rnacos::http::table::{ANY_METHOD_PATHS, ROUTES};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use self::cases::{CONTENT_MAX, Row, rows};
+use self::cases::{CONTENT_MAX, RouteCases, all_route_cases};
 use support::test_server::{HttpResponse, TestServer, read_response};
-use support::wait::within;
+use support::wait::with_timeout;
 
-const FORM: &str = "application/x-www-form-urlencoded";
+const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
 /// Error formats, by API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ fn error_format(path: &str) -> ErrorFormat {
 }
 
 /// Returns everything that clients can see of the stored state.
-async fn state(door: &TestServer) -> Vec<String> {
+async fn visible_state(server: &TestServer) -> Vec<String> {
     let kept = "dataId=kept&group=g";
     let configs = "/nacos/v1/cs/configs";
     let mut seen = Vec::new();
@@ -65,7 +65,7 @@ async fn state(door: &TestServer) -> Vec<String> {
         "/nacos/v1/ns/service/list?pageNo=1&pageSize=100".to_owned(),
         "/nacos/v1/ns/operator/switches".to_owned(),
     ] {
-        let answer = door.get(&target).await;
+        let answer = server.get(&target).await;
         assert_eq!(answer.status, 200, "{target}: {answer:?}");
         seen.push(answer.body);
     }
@@ -74,7 +74,7 @@ async fn state(door: &TestServer) -> Vec<String> {
 
 async fn populated_server() -> (TestServer, Vec<String>) {
     let max = CONTENT_MAX.to_string();
-    let door = TestServer::open(&[
+    let server = TestServer::open(&[
         ("RNACOS_CONFIG_MAX_CONTENT", &max),
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ])
@@ -85,32 +85,32 @@ async fn populated_server() -> (TestServer, Vec<String>) {
         "dataId=kept&group=g&content=2&tag=t1",
         "dataId=kept&group=g&content=3&betaIps=10.9.9.9",
     ] {
-        assert_eq!(door.post(configs, form).await.body, "true", "{form}");
+        assert_eq!(server.post(configs, form).await.body, "true", "{form}");
     }
     let namespace = "customNamespaceId=kept&namespaceName=n";
     assert_eq!(
-        door.post("/nacos/v1/console/namespaces", namespace).await.body,
+        server.post("/nacos/v1/console/namespaces", namespace).await.body,
         "true"
     );
     // The timeouts are long enough that the instance needs no heartbeats during the test.
     let instance = "serviceName=kept&ip=10.0.0.1&port=80&metadata=preserved.heart.beat.timeout=86400000,\
         preserved.ip.delete.timeout=86400000";
-    let registered = door.post("/nacos/v1/ns/instance", instance).await;
+    let registered = server.post("/nacos/v1/ns/instance", instance).await;
     assert_eq!(registered.body, "ok");
-    let before = state(&door).await;
-    (door, before)
+    let before = visible_state(&server).await;
+    (server, before)
 }
 
 /// Sends one request on a new connection. Afterwards the connection must be usable, or be closed properly.
-async fn send(door: &TestServer, request: &[u8]) -> HttpResponse {
-    let mut socket = TcpStream::connect(door.address()).await.expect("a connection");
+async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
+    let mut socket = TcpStream::connect(server.address()).await.expect("a connection");
     // The server may respond and close the connection before it has received the entire request.
     drop(socket.write_all(request).await);
     let answer = read_response(&mut socket).await;
     if answer.header("connection") == Some("close") {
         let mut rest = Vec::new();
         // A reset is acceptable: it happens if the client was still sending data that the server no longer reads.
-        drop(within("the connection ends", socket.read_to_end(&mut rest)).await);
+        drop(with_timeout("the connection ends", socket.read_to_end(&mut rest)).await);
         assert!(rest.is_empty(), "something follows {answer:?}");
     } else {
         let next = "GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
@@ -124,14 +124,14 @@ async fn send(door: &TestServer, request: &[u8]) -> HttpResponse {
     answer
 }
 
-fn in_query(verb: &str, path: &str, input: &[u8]) -> Vec<u8> {
+fn request_with_query(verb: &str, path: &str, input: &[u8]) -> Vec<u8> {
     let mut request = format!("{verb} /nacos{path}?").into_bytes();
     request.extend_from_slice(input);
     request.extend_from_slice(b" HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     request
 }
 
-fn in_body(verb: &str, path: &str, kind: &str, body: &[u8]) -> Vec<u8> {
+fn request_with_body(verb: &str, path: &str, kind: &str, body: &[u8]) -> Vec<u8> {
     let mut request = format!(
         "{verb} /nacos{path} HTTP/1.1\r\nhost: x\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
         body.len()
@@ -146,16 +146,16 @@ fn query_and_form_requests(verb: &str, path: &str, input: &[u8]) -> Vec<Vec<u8>>
     let mut requests = Vec::new();
     // Longer request lines exceed a limit that another test covers.
     if input.len() < 40_000 {
-        requests.push(in_query(verb, path, input));
+        requests.push(request_with_query(verb, path, input));
     }
     if matches!(verb, "POST" | "PUT") {
-        requests.push(in_body(verb, path, FORM, input));
+        requests.push(request_with_body(verb, path, FORM_CONTENT_TYPE, input));
     }
     requests
 }
 
-fn check(row: &Row, input: &str, answer: &HttpResponse, status: u16, text: &str) {
-    let Row { verb, path, .. } = row;
+fn assert_error_response(row: &RouteCases, input: &str, answer: &HttpResponse, status: u16, text: &str) {
+    let RouteCases { verb, path, .. } = row;
     let shown = input.get(..120).unwrap_or(input);
     assert!(
         answer.status == status && answer.body.contains(text),
@@ -169,14 +169,14 @@ fn every_route_has_bad_input_cases() {
         .iter()
         .map(|route| (route.verb.as_str(), route.path))
         .collect();
-    let rows: Vec<_> = rows().iter().map(|row| (row.verb, row.path)).collect();
+    let rows: Vec<_> = all_route_cases().iter().map(|row| (row.verb, row.path)).collect();
     let unique: BTreeSet<_> = rows.iter().copied().collect();
     assert_eq!(rows.len(), unique.len(), "two rows for one route");
     assert_eq!(
         routes, unique,
         "routes on the left, rows of tests/server/bad_input/cases.rs on the right"
     );
-    for row in self::rows() {
+    for row in self::all_route_cases() {
         assert!(
             !row.reads || !row.cases.is_empty(),
             "{} {} has no cases",
@@ -188,15 +188,15 @@ fn every_route_has_bad_input_cases() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_parameters_are_reported_and_change_nothing() {
-    let (door, before) = populated_server().await;
-    for row in rows() {
+    let (server, before) = populated_server().await;
+    for row in all_route_cases() {
         for case in &row.cases {
             for request in query_and_form_requests(row.verb, row.path, case.input.as_bytes()) {
-                let answer = send(&door, &request).await;
+                let answer = send(&server, &request).await;
                 // Some errors from Nacos filters are plain text; in API v3, only those of one route.
                 let is_v3 = row.path.starts_with("/v3/");
                 let text = if is_v3 { case.text.trim_end() } else { &case.text };
-                check(&row, &case.input, &answer, case.status, text);
+                assert_error_response(&row, &case.input, &answer, case.status, text);
                 let is_text = !is_v3 && (case.text.ends_with("\r\n") || case.text.contains("exceed"));
                 if error_format(row.path) == ErrorFormat::Coded
                     && !is_text
@@ -212,19 +212,19 @@ async fn invalid_parameters_are_reported_and_change_nothing() {
             }
         }
         assert_eq!(
-            state(&door).await,
+            visible_state(&server).await,
             before,
             "{} {} changed something",
             row.verb,
             row.path
         );
     }
-    end(door).await;
+    assert_no_panics_and_close(server).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_requests_are_reported_and_change_nothing() {
-    let (door, before) = populated_server().await;
+    let (server, before) = populated_server().await;
     let many = "a&".repeat(10_001);
     let broken: [(&[u8], &str); 8] = [
         (b"dataId=%", "two hexadecimal digits"),
@@ -236,10 +236,10 @@ async fn malformed_requests_are_reported_and_change_nothing() {
         (b"dataId=kept&group=g&content=\xff\xfe", "not valid UTF-8"),
         (many.as_bytes(), "more than 10000 parameters"),
     ];
-    for row in rows() {
+    for row in all_route_cases() {
         for (input, text) in &broken {
             for request in query_and_form_requests(row.verb, row.path, input) {
-                let answer = send(&door, &request).await;
+                let answer = send(&server, &request).await;
                 let shown = String::from_utf8_lossy(input);
                 let is_in_line = request
                     .windows(input.len() + 1)
@@ -248,7 +248,7 @@ async fn malformed_requests_are_reported_and_change_nothing() {
                     // Without a valid request line, hyper rejects the request before the server determines the route.
                     assert_eq!((answer.status, answer.header("connection")), (400, Some("close")));
                 } else {
-                    check(&row, &shown, &answer, 400, text);
+                    assert_error_response(&row, &shown, &answer, 400, text);
                     let coded = serde_json::from_str::<serde_json::Value>(&answer.body)
                         .is_ok_and(|body| body["code"] == 20_002);
                     assert_eq!(coded, error_format(row.path) == ErrorFormat::Coded, "{answer:?}");
@@ -256,23 +256,23 @@ async fn malformed_requests_are_reported_and_change_nothing() {
             }
         }
         assert_eq!(
-            state(&door).await,
+            visible_state(&server).await,
             before,
             "{} {} changed something",
             row.verb,
             row.path
         );
     }
-    end(door).await;
+    assert_no_panics_and_close(server).await;
 }
 
 /// A body with another content type is not parsed as a form, so the first required parameter is missing.
 #[tokio::test(flavor = "multi_thread")]
 async fn other_content_types_are_not_parsed_as_forms() {
-    let (door, before) = populated_server().await;
+    let (server, before) = populated_server().await;
     let all = r#"{"dataId":"kept","group":"g","content":"changed","namespaceId":"new","namespaceName":"n"}"#;
     let form = "dataId=kept&group=g&content=changed&namespaceId=new&namespaceName=n&customNamespaceId=new";
-    for row in rows()
+    for row in all_route_cases()
         .iter()
         .filter(|row| row.reads && matches!(row.verb, "POST" | "PUT"))
         // This route has no required parameter.
@@ -285,10 +285,10 @@ async fn other_content_types_are_not_parsed_as_forms() {
             ("text/plain", form),
             ("application/octet-stream", form),
             ("\u{7f}", form),
-            (FORM, all),
+            (FORM_CONTENT_TYPE, all),
         ] {
-            let request = in_body(row.verb, row.path, kind, body.as_bytes());
-            let answer = send(&door, &request).await;
+            let request = request_with_body(row.verb, row.path, kind, body.as_bytes());
+            let answer = send(&server, &request).await;
             assert!(
                 (400..=500).contains(&answer.status),
                 "{} {} {kind}: {answer:?}",
@@ -297,19 +297,19 @@ async fn other_content_types_are_not_parsed_as_forms() {
             );
         }
         assert_eq!(
-            state(&door).await,
+            visible_state(&server).await,
             before,
             "{} {} changed something",
             row.verb,
             row.path
         );
     }
-    end(door).await;
+    assert_no_panics_and_close(server).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_path_rejects_unsupported_methods() {
-    let (door, before) = populated_server().await;
+    let (server, before) = populated_server().await;
     let paths: BTreeSet<_> = ROUTES.iter().map(|route| route.path).collect();
     for path in paths {
         let known: Vec<_> = ROUTES
@@ -332,8 +332,8 @@ async fn every_path_rejects_unsupported_methods() {
                 continue;
             }
             let answer = send(
-                &door,
-                &in_query(method, path, b"dataId=kept&group=g&content=changed"),
+                &server,
+                &request_with_query(method, path, b"dataId=kept&group=g&content=changed"),
             )
             .await;
             let allowed = answer
@@ -369,18 +369,18 @@ async fn every_path_rejects_unsupported_methods() {
             }
         }
     }
-    assert_eq!(state(&door).await, before);
-    end(door).await;
+    assert_eq!(visible_state(&server).await, before);
+    assert_no_panics_and_close(server).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_rejects_oversized_requests() {
-    let (door, before) = populated_server().await;
-    for row in rows() {
-        let Row { verb, path, .. } = row;
+    let (server, before) = populated_server().await;
+    for row in all_route_cases() {
+        let RouteCases { verb, path, .. } = row;
         let announced =
             format!("{verb} /nacos{path} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
-        let answer = send(&door, announced.as_bytes()).await;
+        let answer = send(&server, announced.as_bytes()).await;
         assert_eq!(
             (answer.status, answer.header("connection")),
             (413, Some("close")),
@@ -391,22 +391,30 @@ async fn every_route_rejects_oversized_requests() {
         } else {
             70_000
         };
-        let answer = send(&door, &in_query(verb, path, "x".repeat(line).as_bytes())).await;
+        let answer = send(
+            &server,
+            &request_with_query(verb, path, "x".repeat(line).as_bytes()),
+        )
+        .await;
         assert_eq!(answer.status, 414, "{verb} {path}");
         let headers = format!(
             "{verb} /nacos{path} HTTP/1.1\r\nhost: x\r\nx: {}\r\n\r\n",
             "y".repeat(17 << 10)
         );
-        assert_eq!(send(&door, headers.as_bytes()).await.status, 431, "{verb} {path}");
+        assert_eq!(
+            send(&server, headers.as_bytes()).await.status,
+            431,
+            "{verb} {path}"
+        );
     }
-    assert_eq!(state(&door).await, before);
-    end(door).await;
+    assert_eq!(visible_state(&server).await, before);
+    assert_no_panics_and_close(server).await;
 }
 
 /// Error messages stay short, even if they quote a long parameter.
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_truncate_echoed_input() {
-    let (door, before) = populated_server().await;
+    let (server, before) = populated_server().await;
     let large = "x".repeat(5_000);
     let names = [
         "serviceName",
@@ -436,13 +444,13 @@ async fn errors_truncate_echoed_input() {
     ];
     let rest =
         "serviceName=kept&ip=10.0.0.1&port=80&weight=1&metadata=a=b&dataId=kept&group=g&pageNo=1&pageSize=1";
-    for row in rows()
+    for row in all_route_cases()
         .iter()
         .filter(|row| row.reads && !row.path.contains("/cs/configs"))
     {
         for name in names {
             let input = format!("{name}={large}&{rest}");
-            let answer = send(&door, &in_query(row.verb, row.path, input.as_bytes())).await;
+            let answer = send(&server, &request_with_query(row.verb, row.path, input.as_bytes())).await;
             let is_short = answer.status < 400 || answer.body.len() < 4_096;
             assert!(
                 is_short,
@@ -454,23 +462,23 @@ async fn errors_truncate_echoed_input() {
         }
     }
     drop(before);
-    end(door).await;
+    assert_no_panics_and_close(server).await;
 }
 
 /// Invalid values in headers that the server reads.
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_headers_are_reported() {
-    let (door, before) = populated_server().await;
+    let (server, before) = populated_server().await;
     let listener = "/v1/cs/configs/listener";
     let body = "Listening-Configs=a%02g%02%01";
     let with = |path: &str, header: &str, body: &str| {
         format!(
-            "POST /nacos{path} HTTP/1.1\r\nhost: x\r\n{header}\r\ncontent-type: {FORM}\r\ncontent-length: {}\r\n\r\n{body}",
+            "POST /nacos{path} HTTP/1.1\r\nhost: x\r\n{header}\r\ncontent-type: {FORM_CONTENT_TYPE}\r\ncontent-length: {}\r\n\r\n{body}",
             body.len()
         )
     };
     let answer = send(
-        &door,
+        &server,
         with(listener, "Long-Pulling-Timeout: soon", body).as_bytes(),
     )
     .await;
@@ -480,23 +488,23 @@ async fn invalid_headers_are_reported() {
     );
     let publish = "dataId=kept&group=g&content=changed";
     let answer = send(
-        &door,
+        &server,
         with("/v1/cs/configs", "casMd5: nonsense", publish).as_bytes(),
     )
     .await;
     assert_eq!(answer.status, 500, "{}", answer.body);
     let long = format!("betaIps: {}", "1".repeat(1_025));
-    let answer = send(&door, with("/v1/cs/configs", &long, publish).as_bytes()).await;
+    let answer = send(&server, with("/v1/cs/configs", &long, publish).as_bytes()).await;
     assert_eq!(answer.status, 400);
-    assert_eq!(state(&door).await, before);
-    end(door).await;
+    assert_eq!(visible_state(&server).await, before);
+    assert_no_panics_and_close(server).await;
 }
 
-async fn end(door: TestServer) {
-    let metrics = door.get("/metrics").await.body;
+async fn assert_no_panics_and_close(server: TestServer) {
+    let metrics = server.get("/metrics").await.body;
     assert!(
         metrics.contains("\nrnacos_http_panics_total 0\n"),
         "a handler panicked"
     );
-    door.close().await;
+    server.close().await;
 }

@@ -4,10 +4,10 @@ use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use serde_json::Value;
 use support::grpc_node::Client;
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
 /// Returns the only cluster member, as the console gets it.
-async fn member(server: &TestServer) -> Value {
+async fn only_member_status(server: &TestServer) -> Value {
     let answer = server.get("/nacos/v3/console/rnacos/members").await;
     let mut answer: Value = serde_json::from_str(&answer.body).expect("JSON");
     answer["data"][0].take()
@@ -15,20 +15,20 @@ async fn member(server: &TestServer) -> Value {
 
 /// Returns the usage and the limit of a quota.
 async fn quota_usage(server: &TestServer, of: &str) -> (u64, u64) {
-    let member = member(server).await;
+    let member = only_member_status(server).await;
     let shares = member["shares"].as_array().expect("a list");
     let share = shares.iter().find(|share| share["of"] == of).expect("the share");
     let number = |name: &str| share[name].as_u64().expect("a number");
     (number("used"), number("max"))
 }
 
-async fn open(setting: (&str, &str)) -> TestServer {
+async fn start_server(setting: (&str, &str)) -> TestServer {
     TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
 }
 
 #[tokio::test]
 async fn quotas_scale_with_memory_and_shrink_with_configs() {
-    let server = open(("RNACOS_MEMORY", "10496MiB")).await;
+    let server = start_server(("RNACOS_MEMORY", "10496MiB")).await;
     let (_, before) = quota_usage(&server, "listeners").await;
     assert_eq!(before >> 20, 2_047, "a fifth of 10 GiB");
     let content = "x".repeat(500_000);
@@ -39,7 +39,7 @@ async fn quotas_scale_with_memory_and_shrink_with_configs() {
         )
         .await;
     assert_eq!(published.body, "true");
-    until("the config counts", async || {
+    wait_until("the config counts", async || {
         before - quota_usage(&server, "listeners").await.1 >= 100_000
     })
     .await;
@@ -48,7 +48,7 @@ async fn quotas_scale_with_memory_and_shrink_with_configs() {
 
 #[tokio::test]
 async fn client_resources_are_counted_until_disconnect() {
-    let server = open(("RNACOS_MEMORY", "4GiB")).await;
+    let server = start_server(("RNACOS_MEMORY", "4GiB")).await;
     let listen = ConfigBatchListenRequest {
         listen: true,
         config_listen_contexts: vec![ListenContext {
@@ -60,8 +60,8 @@ async fn client_resources_are_counted_until_disconnect() {
     };
     let (mut clients, mut charged) = (Vec::new(), Vec::new());
     for _ in 0..2 {
-        let mut client = Client::at(server.grpc_address()).await;
-        assert_eq!(client.ask(&listen).await.body["resultCode"], 200);
+        let mut client = Client::connect_to_address(server.grpc_address()).await;
+        assert_eq!(client.send_request(&listen).await.body["resultCode"], 200);
         clients.push(client);
         charged.push(quota_usage(&server, "listeners").await.0);
     }
@@ -72,7 +72,7 @@ async fn client_resources_are_counted_until_disconnect() {
     assert_eq!(registered.body, "ok");
     assert!(quota_usage(&server, "registry").await.0 > 0);
     drop(clients);
-    until("nothing is charged", async || {
+    wait_until("nothing is charged", async || {
         quota_usage(&server, "listeners").await.0 == 0
     })
     .await;
@@ -81,19 +81,19 @@ async fn client_resources_are_counted_until_disconnect() {
 
 #[tokio::test]
 async fn operators_are_warned_before_connections_are_rejected() {
-    let server = open(("RNACOS_GRPC_CONNECTIONS_MAX", "10")).await;
+    let server = start_server(("RNACOS_GRPC_CONNECTIONS_MAX", "10")).await;
     let mut clients = Vec::new();
     for _ in 0..8 {
-        clients.push(Client::at(server.grpc_address()).await);
+        clients.push(Client::connect_to_address(server.grpc_address()).await);
     }
     assert_eq!(quota_usage(&server, "connections").await, (8, 10));
     let is_told = async || {
-        member(&server).await["notices"]
+        only_member_status(&server).await["notices"]
             .to_string()
             .contains("capacity for connections")
     };
     assert!(!is_told().await);
-    clients.push(Client::at(server.grpc_address()).await);
+    clients.push(Client::connect_to_address(server.grpc_address()).await);
     assert!(is_told().await);
     let metrics = server.get("/metrics").await.body;
     assert!(
@@ -105,7 +105,7 @@ async fn operators_are_warned_before_connections_are_rejected() {
 
 #[tokio::test]
 async fn configs_over_memory_limit_are_rejected_but_replaceable() {
-    let server = open(("RNACOS_MEMORY", "64MiB")).await;
+    let server = start_server(("RNACOS_MEMORY", "64MiB")).await;
     let publish = async |number: usize| {
         let form = format!(
             "dataId=d{number}&group=g&content={number}{}",

@@ -2,7 +2,7 @@
 //!
 //! Goal: an SDK or tool that works with Nacos works with this server. Method: every recorded request of a suite is
 //! sent in the recorded order. *Lenient* agreement covers everything that a client would notice. It is required for
-//! all cases except those in [`KNOWN`]. The cases in that list must really differ, since
+//! all cases except those in [`KNOWN_DIFFERENCES`]. The cases in that list must really differ, since
 //! docs/reference/differences-from-nacos.md is generated from it. Strict agreement is counted per suite.
 //!
 //! `REPLAY=v1.config cargo test --test server conformance -- --nocapture` prints the strict differences of a group.
@@ -14,9 +14,9 @@ mod replay;
 
 use serde_json::Value;
 
-use self::diff::{Recorded, Strictness, diff};
-use self::known::{ADDED, EXTRA, KNOWN, SUPERSEDED};
-use self::replay::{Case, Pass};
+use self::diff::{RecordedResponse, Strictness, diff};
+use self::known::{ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS};
+use self::replay::{Case, ReplayPass};
 
 /// Recorded requests with their responses.
 struct Suite {
@@ -39,8 +39,8 @@ macro_rules! suite {
 }
 
 /// Minimum percentages of the scored cases that must agree.
-const LENIENT_MIN: usize = 97;
-const STRICT_MIN: usize = 90;
+const LENIENT_MATCH_PERCENT_MIN: usize = 97;
+const STRICT_MATCH_PERCENT_MIN: usize = 90;
 
 /// The same settings as for the recorded Nacos, except for health checks, since the recorded instances do not exist.
 const SETTINGS: &[(&str, &str)] = &[
@@ -65,17 +65,17 @@ fn auth_settings(is_guarded: &'static str) -> [(&'static str, &'static str); 3] 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn v1_and_v2_responses_match_nacos() {
-    compare(&[suite!("base", "/nacos")], &auth_settings("false")).await;
+    compare_with_recordings(&[suite!("base", "/nacos")], &auth_settings("false")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn v3_responses_match_nacos() {
-    compare(&[suite!("v3", "/nacos")], &auth_settings("false")).await;
+    compare_with_recordings(&[suite!("v3", "/nacos")], &auth_settings("false")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_responses_match_nacos() {
-    compare(&[suite!("v3console", "")], &auth_settings("false")).await;
+    compare_with_recordings(&[suite!("v3console", "")], &auth_settings("false")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -85,15 +85,15 @@ async fn responses_match_nacos_with_auth_enabled() {
         ("RNACOS_SERVER_IDENTITY_VALUE", "security"),
     ];
     let settings: Vec<_> = auth_settings("true").into_iter().chain(identity).collect();
-    compare(&[suite!("auth", "/nacos"), suite!("v3auth", "/nacos")], &settings).await;
+    compare_with_recordings(&[suite!("auth", "/nacos"), suite!("v3auth", "/nacos")], &settings).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn v3_responses_match_newer_nacos_versions() {
     for (list, is_guarded) in [("open", "false"), ("logins", "true")] {
         let node = Node::start(&auth_settings(is_guarded)).await;
-        let mut pass = Pass::new(node.server.http_address(), "/nacos", "newest");
-        pass.until_logged_in("nacos", "nacos").await;
+        let mut pass = ReplayPass::new(node.server.http_address(), "/nacos", "newest");
+        pass.wait_for_login("nacos", "nacos").await;
         let found = newest::differences(list, &mut pass).await;
         assert!(found.is_empty(), "{}", found.join("\n"));
         node.stop().await;
@@ -108,8 +108,8 @@ struct Node {
 
 impl Node {
     async fn start(settings: &[(&str, &str)]) -> Node {
-        let folder = tempfile::tempdir().expect("a folder");
-        let dir = folder.path().display().to_string();
+        let directory = tempfile::tempdir().expect("a folder");
+        let dir = directory.path().display().to_string();
         let all: Vec<_> = SETTINGS
             .iter()
             .chain(settings)
@@ -120,7 +120,7 @@ impl Node {
         let server = rnacos::server::Server::start(settings).await.expect("a server");
         Node {
             server,
-            _folder: folder,
+            _folder: directory,
         }
     }
 
@@ -137,7 +137,7 @@ struct Score {
     strict: usize,
 }
 
-async fn compare(suites: &[Suite], settings: &[(&str, &str)]) {
+async fn compare_with_recordings(suites: &[Suite], settings: &[(&str, &str)]) {
     let (mut score, mut failures) = (Score::default(), Vec::new());
     for suite in suites {
         replay_suite(suite, settings, &mut score, &mut failures).await;
@@ -158,11 +158,11 @@ async fn compare(suites: &[Suite], settings: &[(&str, &str)]) {
     );
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     assert!(
-        score.lenient * 100 >= score.scored * LENIENT_MIN,
+        score.lenient * 100 >= score.scored * LENIENT_MATCH_PERCENT_MIN,
         "too few agree leniently"
     );
     assert!(
-        score.strict * 100 >= score.scored * STRICT_MIN,
+        score.strict * 100 >= score.scored * STRICT_MATCH_PERCENT_MIN,
         "too few agree strictly"
     );
 }
@@ -176,29 +176,29 @@ async fn replay_suite(
     let node = Node::start(settings).await;
     let run = format!("q{:07x}", rand::random::<u32>() & 0x0fff_ffff);
     eprintln!("names of this pass contain {run}");
-    let mut pass = Pass::new(node.server.http_address(), suite.context, &run);
-    pass.until_logged_in("nacos", "nacos").await;
+    let mut pass = ReplayPass::new(node.server.http_address(), suite.context, &run);
+    pass.wait_for_login("nacos", "nacos").await;
 
     let cases: Vec<Value> = serde_json::from_str(suite.cases).expect("cases");
     let recording: Value = serde_json::from_str(suite.answers).expect("answers");
     let shown = std::env::var("REPLAY").ok();
     for case in cases.into_iter().map(Case) {
         let recorded = &recording["answers"][case.name()];
-        let recorded = (!recorded.is_null()).then_some(Recorded(recorded));
-        let agrees = |answer: &replay::Answer| {
+        let recorded = (!recorded.is_null()).then_some(RecordedResponse(recorded));
+        let agrees = |answer: &replay::NormalizedResponse| {
             recorded
                 .as_ref()
                 .is_none_or(|recorded| diff(&case, recorded, answer, Strictness::Strict).is_empty())
         };
         let answer = pass.send(&case, agrees).await;
-        let is_scored = |recorded: &&Recorded<'_>| case.is_scored() && !recorded.is_gone();
+        let is_scored = |recorded: &&RecordedResponse<'_>| case.is_scored() && !recorded.is_disabled_path();
         let Some(recorded) = recorded.as_ref().filter(is_scored) else {
             continue;
         };
         let mut strict = diff(&case, recorded, &answer, Strictness::Strict);
-        strict.retain(|difference| !is_added(&case, difference));
+        strict.retain(|difference| !is_field_of_newer_nacos(&case, difference));
         let unlisted = strict.iter().filter_map(|difference| extra_field(difference));
-        let unlisted = unlisted.filter(|field| !is_listed_extra(&case, field) && answer.status < 400);
+        let unlisted = unlisted.filter(|field| !is_allowed_extra_field(&case, field) && answer.status < 400);
         failures.extend(unlisted.map(|field| {
             format!(
                 "{} {}: the field {field} is not in EXTRA",
@@ -210,11 +210,14 @@ async fn replay_suite(
             eprintln!("{}: {}", case.name(), strict.join("; "));
         }
         let lenient = diff(&case, recorded, &answer, Strictness::Lenient);
-        let is_known = KNOWN.iter().any(|(name, _)| *name == case.name());
+        let is_known = KNOWN_DIFFERENCES.iter().any(|(name, _)| *name == case.name());
         if case.is_anonymous_list() {
             continue;
         }
-        if SUPERSEDED.iter().any(|(_, names)| names.contains(&case.name())) {
+        if SUPERSEDED_RECORDINGS
+            .iter()
+            .any(|(_, names)| names.contains(&case.name()))
+        {
             if strict.is_empty() {
                 failures.push(format!("{} is as recorded: take it from the list", case.name()));
             }
@@ -233,11 +236,13 @@ async fn replay_suite(
 }
 
 /// True if the difference is a field that newer versions of Nacos have.
-fn is_added(case: &Case, difference: &str) -> bool {
+fn is_field_of_newer_nacos(case: &Case, difference: &str) -> bool {
     let is_v3 = case.0["path"]
         .as_str()
         .is_some_and(|path| path.starts_with("/v3/"));
-    is_v3 && extra_field(difference).is_some_and(|field| ADDED.iter().any(|(name, _)| *name == field))
+    is_v3
+        && extra_field(difference)
+            .is_some_and(|field| FIELDS_OF_NEWER_NACOS.iter().any(|(name, _)| *name == field))
 }
 
 /// Returns the field name if the difference is a field that the recorded response does not have.
@@ -245,9 +250,9 @@ fn extra_field(difference: &str) -> Option<&str> {
     difference.strip_suffix(" is extra")?.rsplit('/').next()
 }
 
-fn is_listed_extra(case: &Case, field: &str) -> bool {
+fn is_allowed_extra_field(case: &Case, field: &str) -> bool {
     let path = case.0["path"].as_str().unwrap_or_default();
-    EXTRA
+    ALLOWED_EXTRA_FIELDS
         .iter()
         .any(|(route, fields)| path.starts_with(route) && fields.contains(&field))
 }
@@ -262,20 +267,20 @@ fn accepted_differences_are_documented() {
     let page = std::fs::read_to_string(file).unwrap_or_default();
     let (begin, end) = ("<!-- differences -->\n", "<!-- end of differences -->");
     let mut table = String::from("| Recorded case | Here |\n|---|---|\n");
-    for (name, reason) in KNOWN {
+    for (name, reason) in KNOWN_DIFFERENCES {
         table.push_str(&format!("| `{name}` | {reason} |\n"));
     }
-    for (name, version) in ADDED {
+    for (name, version) in FIELDS_OF_NEWER_NACOS {
         table.push_str(&format!("| field `{name}` below `/v3` | {version} |\n"));
     }
-    for (route, fields) in EXTRA {
+    for (route, fields) in ALLOWED_EXTRA_FIELDS {
         let fields: Vec<_> = fields.iter().map(|name| format!("`{name}`")).collect();
         table.push_str(&format!(
             "| answers of `{route}` | additional fields: {} |\n",
             fields.join(", ")
         ));
     }
-    for (reason, names) in SUPERSEDED {
+    for (reason, names) in SUPERSEDED_RECORDINGS {
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
         table.push_str(&format!("| {} | as Nacos 3.2: {reason} |\n", names.join(", ")));
     }

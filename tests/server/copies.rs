@@ -16,7 +16,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rnacos::server::Server;
 use serde_json::{Value, json};
-use support::wait::until;
+use support::wait::wait_until;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
@@ -65,9 +65,9 @@ struct CopyFixture {
 impl CopyFixture {
     /// A server at the newest feature level, with the namespaces `from` and `to`.
     async fn open() -> CopyFixture {
-        let folder = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a folder");
         let settings = [
-            ("RNACOS_DATA_DIR", folder.path().to_str().expect("a path")),
+            ("RNACOS_DATA_DIR", dir.path().to_str().expect("a path")),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
@@ -75,16 +75,17 @@ impl CopyFixture {
         let server = Server::start(Settings::with(&settings).expect("settings"));
         let shop = CopyFixture {
             server: server.await.expect("a server"),
-            _folder: folder,
+            _folder: dir,
         };
         let level = format!("rnacos_feature_level {FEATURE_LEVEL_MAX}");
-        until(&level, async || {
-            text(&shop.send("GET", "/metrics", &[]).await).contains(&level)
+        wait_until(&level, async || {
+            body_to_string(&shop.send("GET", "/metrics", &[]).await).contains(&level)
         })
         .await;
         for id in ["from", "to"] {
             let fields = [("namespaceId", id), ("namespaceName", id)];
-            shop.ask("POST", "/v3/admin/core/namespace", &fields).await;
+            shop.request_data("POST", "/v3/admin/core/namespace", &fields)
+                .await;
         }
         shop
     }
@@ -101,7 +102,7 @@ impl CopyFixture {
         let answer = sender.send_request(request).await.expect("an answer");
         let status = answer.status();
         let body = answer.into_body().collect().await.expect("a body").to_bytes();
-        assert_eq!(status, 200, "{what}: {}", text(&body));
+        assert_eq!(status, 200, "{what}: {}", body_to_string(&body));
         body
     }
 
@@ -123,20 +124,22 @@ impl CopyFixture {
             .await
     }
 
-    /// Returns the `data` field of the response. The API also reports rejections with status 200.
-    async fn ask(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Value {
-        data(path, &self.send(method, path, fields).await)
+    /// Returns the `response_data` field of the response. The API also reports rejections with status 200.
+    async fn request_data(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Value {
+        response_data(path, &self.send(method, path, fields).await)
     }
 
     async fn publish(&self, namespace: &str, content: &str, attributes: &[(&str, String)]) {
         let mut fields = vec![("content", content), ("copy", "true")];
-        fields.extend(name(namespace));
+        fields.extend(config_key_params(namespace));
         fields.extend(attributes.iter().map(|(name, text)| (*name, text.as_str())));
-        self.ask("POST", "/v3/admin/cs/config", &fields).await;
+        self.request_data("POST", "/v3/admin/cs/config", &fields).await;
     }
 
-    async fn id(&self, namespace: &str) -> String {
-        let config = self.ask("GET", "/v3/admin/cs/config", &name(namespace)).await;
+    async fn config_id(&self, namespace: &str) -> String {
+        let config = self
+            .request_data("GET", "/v3/admin/cs/config", &config_key_params(namespace))
+            .await;
         config["id"].as_str().expect("an id").to_owned()
     }
 
@@ -150,39 +153,51 @@ impl CopyFixture {
         let done = self
             .exchange(request.body(Full::new(body.into())).expect("a request"))
             .await;
-        assert_eq!(data(path, &done)["succCount"], 1, "{path}: {}", text(&done));
+        assert_eq!(
+            response_data(path, &done)["succCount"],
+            1,
+            "{path}: {}",
+            body_to_string(&done)
+        );
     }
 
     async fn clone(&self, path: &str) {
-        let chosen = json!([{"cfgId": self.id("from").await}]).to_string();
+        let chosen = json!([{"cfgId": self.config_id("from").await}]).to_string();
         let request = http::Request::post(format!("/nacos{path}"))
             .header("host", "x")
             .header("content-type", "application/json");
         let done = self
             .exchange(request.body(Full::new(chosen.into())).expect("a request"))
             .await;
-        assert_eq!(data(path, &done)["succCount"], 1, "{path}: {}", text(&done));
+        assert_eq!(
+            response_data(path, &done)["succCount"],
+            1,
+            "{path}: {}",
+            body_to_string(&done)
+        );
     }
 
     /// Publishes the newest row of the history of `to` in `to`.
     async fn roll_back(&self) {
-        let rows = [name("to"), vec![("pageNo", "1"), ("pageSize", "1")]].concat();
-        let rows = self.ask("GET", "/v3/admin/cs/history/list", &rows).await;
+        let rows = [config_key_params("to"), vec![("pageNo", "1"), ("pageSize", "1")]].concat();
+        let rows = self.request_data("GET", "/v3/admin/cs/history/list", &rows).await;
         let id = rows["pageItems"][0]["id"].as_str().expect("a row").to_owned();
-        let row = [name("to"), vec![("nid", id.as_str())]].concat();
-        let row = self.ask("GET", "/v3/admin/cs/history", &row).await;
+        let row = [config_key_params("to"), vec![("nid", id.as_str())]].concat();
+        let row = self.request_data("GET", "/v3/admin/cs/history", &row).await;
         self.publish(
             "to",
             row["content"].as_str().expect("a text"),
-            &fields(&row["attributes"]),
+            &attributes_to_form_fields(&row["attributes"]),
         )
         .await;
     }
 
     /// Content and attributes of the config in a namespace.
     async fn content_and_attributes(&self, namespace: &str) -> (String, Value) {
-        let config = self.ask("GET", "/v3/admin/cs/config", &name(namespace)).await;
-        let mut listed = name(namespace);
+        let config = self
+            .request_data("GET", "/v3/admin/cs/config", &config_key_params(namespace))
+            .await;
+        let mut listed = config_key_params(namespace);
         listed.push(("attributes", "true"));
         let line = self.send("GET", "/v3/admin/cs/config/names", &listed).await;
         let line: Value = serde_json::from_slice(&line).expect("one line");
@@ -193,11 +208,11 @@ impl CopyFixture {
     }
 }
 
-fn text(body: &[u8]) -> String {
+fn body_to_string(body: &[u8]) -> String {
     String::from_utf8_lossy(body).into_owned()
 }
 
-fn data(path: &str, body: &[u8]) -> Value {
+fn response_data(path: &str, body: &[u8]) -> Value {
     let answer: Value = serde_json::from_slice(body).expect("JSON");
     assert!(
         [0, 200].map(Value::from).contains(&answer["code"]),
@@ -206,7 +221,7 @@ fn data(path: &str, body: &[u8]) -> Value {
     answer["data"].clone()
 }
 
-fn name(namespace: &str) -> Vec<(&str, &str)> {
+fn config_key_params(namespace: &str) -> Vec<(&str, &str)> {
     vec![
         ("dataId", DATA_ID),
         ("groupName", "g"),
@@ -215,7 +230,7 @@ fn name(namespace: &str) -> Vec<(&str, &str)> {
 }
 
 /// Converts the attributes in a response to form fields. A client sends them back as it received them.
-fn fields(attributes: &Value) -> Vec<(&str, String)> {
+fn attributes_to_form_fields(attributes: &Value) -> Vec<(&str, String)> {
     let attributes = attributes.as_object().expect("attributes").iter();
     let given = attributes.filter_map(|(name, text)| Some((name.as_str(), text.as_str()?.to_owned())));
     given.collect()
@@ -226,15 +241,16 @@ fn fields(attributes: &Value) -> Vec<(&str, String)> {
 async fn copies_preserve_empty_attribute_values() {
     let shop = CopyFixture::open().await;
     shop.publish("from", CONTENT, &[("schema", String::new())]).await;
-    let changed = [name("from"), vec![("desc", "")]].concat();
-    shop.ask("PUT", "/v3/admin/cs/config/metadata", &changed).await;
+    let changed = [config_key_params("from"), vec![("desc", "")]].concat();
+    shop.request_data("PUT", "/v3/admin/cs/config/metadata", &changed)
+        .await;
     let original = shop.content_and_attributes("from").await;
     let texts = ["schema", "desc", "use"].map(|name| original.1[name].clone());
     assert_eq!(texts, [json!(""), json!(""), Value::Null]);
     shop.clone("/v3/admin/cs/config/clone?namespaceId=to").await;
     assert_eq!(shop.content_and_attributes("to").await, original, "clone");
     let file = shop
-        .send("GET", "/v3/admin/cs/config/export", &name("from"))
+        .send("GET", "/v3/admin/cs/config/export", &config_key_params("from"))
         .await;
     shop.import(
         "/v3/admin/cs/config/import?namespaceId=to&policy=OVERWRITE",
@@ -265,7 +281,7 @@ async fn every_copy_method_preserves_all_attributes() {
     );
 
     let export = [
-        name("from"),
+        config_key_params("from"),
         vec![("tenant", "from"), ("group", "g"), ("ids", "")],
     ]
     .concat();
@@ -285,7 +301,8 @@ async fn every_copy_method_preserves_all_attributes() {
         "rolling back a creation",
         "a variant",
     ] {
-        shop.ask("DELETE", "/v3/admin/cs/config", &name("to")).await;
+        shop.request_data("DELETE", "/v3/admin/cs/config", &config_key_params("to"))
+            .await;
         match way {
             "clone, v1" => shop.clone("/v1/cs/configs?clone=true&tenant=to").await,
             "clone, v3" => shop.clone("/v3/admin/cs/config/clone?namespaceId=to").await,
@@ -310,7 +327,8 @@ async fn every_copy_method_preserves_all_attributes() {
             }
             "reading and publishing" => {
                 let (content, attributes) = shop.content_and_attributes("from").await;
-                shop.publish("to", &content, &fields(&attributes)).await;
+                shop.publish("to", &content, &attributes_to_form_fields(&attributes))
+                    .await;
             }
             "changing the description" => {
                 let mut before = attributes.clone();
@@ -318,8 +336,9 @@ async fn every_copy_method_preserves_all_attributes() {
                 shop.publish("to", CONTENT, &before).await;
                 let description = attributes.iter().find(|(name, _)| *name == "desc");
                 let description = &description.expect("a description").1;
-                let changed = [name("to"), vec![("desc", description.as_str())]].concat();
-                shop.ask("PUT", "/v3/admin/cs/config/metadata", &changed).await;
+                let changed = [config_key_params("to"), vec![("desc", description.as_str())]].concat();
+                shop.request_data("PUT", "/v3/admin/cs/config/metadata", &changed)
+                    .await;
             }
             "rolling back a change" => {
                 shop.publish("to", CONTENT, &attributes).await;
@@ -329,7 +348,8 @@ async fn every_copy_method_preserves_all_attributes() {
             }
             "restoring a deleted config" => {
                 shop.publish("to", CONTENT, &attributes).await;
-                shop.ask("DELETE", "/v3/admin/cs/config", &name("to")).await;
+                shop.request_data("DELETE", "/v3/admin/cs/config", &config_key_params("to"))
+                    .await;
                 shop.roll_back().await;
             }
             "a variant" => {
@@ -339,10 +359,13 @@ async fn every_copy_method_preserves_all_attributes() {
                     ("grayType", "beta"),
                     ("grayRuleExp", "10.0.0.1"),
                 ]);
-                fields.extend(name("to"));
+                fields.extend(config_key_params("to"));
                 fields.extend(attributes.iter().map(|(name, text)| (*name, text.as_str())));
-                shop.ask("POST", "/v3/admin/cs/config/gray", &fields).await;
-                let variants = shop.ask("GET", "/v3/admin/cs/config/gray", &name("to")).await;
+                shop.request_data("POST", "/v3/admin/cs/config/gray", &fields)
+                    .await;
+                let variants = shop
+                    .request_data("GET", "/v3/admin/cs/config/gray", &config_key_params("to"))
+                    .await;
                 for (name, text) in &attributes {
                     assert_eq!(variants[0][name], text.as_str(), "{name} of a variant");
                 }

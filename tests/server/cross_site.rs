@@ -8,7 +8,7 @@ async fn publish(server: &TestServer, headers: &str) -> u16 {
         "POST {target} HTTP/1.1\r\n{}\r\ncontent-length: 0\r\n\r\n",
         headers.replace("; ", "\r\n")
     );
-    server.raw(request).await.status
+    server.send_raw(request).await.status
 }
 
 #[tokio::test]

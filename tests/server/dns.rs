@@ -11,11 +11,11 @@ use rnacos::server::Server;
 use rnacos::settings::Settings;
 use serde_json::{Value, json};
 use support::test_server::TestServer;
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
 
-const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
+const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
 /// A DNS port on loopback.
 struct Port {
@@ -37,9 +37,9 @@ impl Port {
     }
 
     /// Sends a query over UDP, and retries as a resolver does, because an overloaded server drops queries.
-    async fn ask(&self, name: &str) -> Message {
+    async fn query_udp(&self, name: &str) -> Message {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
-        until("an answer over UDP", async || {
+        wait_until("an answer over UDP", async || {
             socket
                 .send_to(&dns_query(name), self.address)
                 .await
@@ -52,9 +52,9 @@ impl Port {
         .await
     }
 
-    async fn until_code(&self, name: &str, code: ResponseCode) -> Message {
-        until(&format!("{name} is answered with {code}"), async || {
-            let answer = self.ask(name).await;
+    async fn wait_for_response_code(&self, name: &str, code: ResponseCode) -> Message {
+        wait_until(&format!("{name} is answered with {code}"), async || {
+            let answer = self.query_udp(name).await;
             if answer.response_code == code {
                 Ok(answer)
             } else {
@@ -65,7 +65,7 @@ impl Port {
     }
 
     async fn connect(&self) -> TcpStream {
-        until("the port is open", async || {
+        wait_until("the port is open", async || {
             TcpStream::connect(self.address).await
         })
         .await
@@ -81,15 +81,15 @@ fn dns_query(name: &str) -> Vec<u8> {
     message.to_vec().expect("a message")
 }
 
-fn framed(message: &[u8]) -> Vec<u8> {
+fn with_length_prefix(message: &[u8]) -> Vec<u8> {
     [&(message.len() as u16).to_be_bytes(), message].concat()
 }
 
 /// Reads the next response on a connection; `None` if the server has closed it.
-async fn next(stream: &mut TcpStream) -> Option<Message> {
-    let length = within("an answer over TCP", stream.read_u16()).await.ok()?;
+async fn next_response(stream: &mut TcpStream) -> Option<Message> {
+    let length = with_timeout("an answer over TCP", stream.read_u16()).await.ok()?;
     let mut bytes = vec![0; usize::from(length)];
-    within("its end", stream.read_exact(&mut bytes))
+    with_timeout("its end", stream.read_exact(&mut bytes))
         .await
         .expect("a whole answer");
     Some(Message::from_vec(&bytes).expect("an answer"))
@@ -104,23 +104,23 @@ fn addresses(answer: &Message) -> String {
     all.into_iter().collect::<Vec<_>>().join(" ")
 }
 
-async fn register(door: &TestServer, form: &str) {
-    let answer = door
+async fn register(server: &TestServer, form: &str) {
+    let answer = server
         .post("/nacos/v1/ns/instance", &format!("port=80&{form}"))
         .await;
     assert_eq!(answer.body, "ok");
 }
 
-async fn metric(door: &TestServer, series: &str) -> u64 {
-    let page = door.get("/metrics").await.body;
+async fn metric(server: &TestServer, series: &str) -> u64 {
+    let page = server.get("/metrics").await.body;
     let value = page
         .lines()
         .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     value.expect("the metric").parse().expect("a number")
 }
 
-async fn data(door: &TestServer, target: &str) -> Value {
-    let answer = door.get(&format!("/nacos/v3/console/rnacos/{target}")).await;
+async fn get_data(server: &TestServer, target: &str) -> Value {
+    let answer = server.get(&format!("/nacos/v3/console/rnacos/{target}")).await;
     let mut json: Value = serde_json::from_str(&answer.body).expect("JSON");
     json["data"].take()
 }
@@ -128,84 +128,93 @@ async fn data(door: &TestServer, target: &str) -> Value {
 #[tokio::test]
 async fn dns_responses_track_registry() {
     let port = Port::free();
-    let door = TestServer::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
-    port.until_code("orders.nacos.", ResponseCode::NXDomain).await;
-    register(&door, "serviceName=orders&ip=10.0.0.1").await;
-    assert_eq!(addresses(&port.ask("orders.nacos.").await), "10.0.0.1");
-    register(&door, "serviceName=orders&ip=10.0.0.2").await;
-    register(&door, "serviceName=orders&ip=10.0.0.1&enabled=false").await;
-    assert_eq!(addresses(&port.ask("orders.nacos.").await), "10.0.0.2");
-    register(&door, "serviceName=orders&ip=10.0.0.2&healthy=false").await;
-    let empty = port.ask("orders.nacos.").await;
+    let server = TestServer::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
+    port.wait_for_response_code("orders.nacos.", ResponseCode::NXDomain)
+        .await;
+    register(&server, "serviceName=orders&ip=10.0.0.1").await;
+    assert_eq!(addresses(&port.query_udp("orders.nacos.").await), "10.0.0.1");
+    register(&server, "serviceName=orders&ip=10.0.0.2").await;
+    register(&server, "serviceName=orders&ip=10.0.0.1&enabled=false").await;
+    assert_eq!(addresses(&port.query_udp("orders.nacos.").await), "10.0.0.2");
+    register(&server, "serviceName=orders&ip=10.0.0.2&healthy=false").await;
+    let empty = port.query_udp("orders.nacos.").await;
     assert_eq!(
         (empty.response_code, addresses(&empty).as_str()),
         (ResponseCode::NoError, "")
     );
 
-    register(&door, "namespaceId=dev&groupName=g&serviceName=s&ip=10.0.1.1").await;
-    register(&door, "namespaceId=prod&groupName=g&serviceName=s&ip=10.0.2.1").await;
+    register(&server, "namespaceId=dev&groupName=g&serviceName=s&ip=10.0.1.1").await;
+    register(&server, "namespaceId=prod&groupName=g&serviceName=s&ip=10.0.2.1").await;
     let mut stream = port.connect().await;
-    let both = ["s.g.dev.nacos.", "s.g.prod.nacos."].map(|name| framed(&dns_query(name)));
+    let both = ["s.g.dev.nacos.", "s.g.prod.nacos."].map(|name| with_length_prefix(&dns_query(name)));
     stream.write_all(&both.concat()).await.expect("sent");
     assert_eq!(
-        addresses(&next(&mut stream).await.expect("the first")),
+        addresses(&next_response(&mut stream).await.expect("the first")),
         "10.0.1.1"
     );
     assert_eq!(
-        next(&mut stream).await.expect("the second").response_code,
+        next_response(&mut stream)
+            .await
+            .expect("the second")
+            .response_code,
         ResponseCode::NXDomain
     );
     stream.write_all(&[0xFF; 2]).await.expect("sent");
     assert_eq!(
-        next(&mut stream).await,
+        next_response(&mut stream).await,
         None,
         "an oversized message ends the connection"
     );
 
-    let metrics = door.get("/metrics").await.body;
+    let metrics = server.get("/metrics").await.body;
     for result in ["answered", "unknown", "malformed"] {
         let line = format!("rnacos_dns_questions_total{{transport=\"tcp\",result=\"{result}\"}} 1\n");
         assert!(metrics.contains(&line), "{line}");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test]
 async fn only_listed_namespaces_are_served_with_auth() {
-    let (folder, port) = (Arc::new(tempfile::tempdir().expect("a folder")), Port::free());
-    let door = TestServer::open_in(Arc::clone(&folder), &[port.setting()]).await;
-    until("a persistent instance", async || {
+    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a folder")), Port::free());
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting()]).await;
+    wait_until("a persistent instance", async || {
         let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
-        door.post("/nacos/v1/ns/instance", form).await.status == 200
+        server.post("/nacos/v1/ns/instance", form).await.status == 200
     })
     .await;
-    port.until_code("db.nacos.", ResponseCode::NoError).await;
-    door.close().await;
+    port.wait_for_response_code("db.nacos.", ResponseCode::NoError)
+        .await;
+    server.close().await;
 
     let logins = ("RNACOS_ENABLE_OPEN_API_AUTH", "true");
-    let door = TestServer::open_in(Arc::clone(&folder), &[port.setting(), logins]).await;
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting(), logins]).await;
     for name in ["db.nacos.", "other.nacos."] {
-        assert_eq!(port.ask(name).await.response_code, ResponseCode::Refused);
+        assert_eq!(port.query_udp(name).await.response_code, ResponseCode::Refused);
     }
-    door.close().await;
+    server.close().await;
 
-    let door = TestServer::open_in(
-        folder,
+    let server = TestServer::start_in_directory(
+        dir,
         &[port.setting(), logins, ("RNACOS_DNS_NAMESPACES", "public")],
     )
     .await;
     assert_eq!(
-        addresses(&port.until_code("db.nacos.", ResponseCode::NoError).await),
+        addresses(
+            &port
+                .wait_for_response_code("db.nacos.", ResponseCode::NoError)
+                .await
+        ),
         "10.0.0.1"
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
-    let (folder, port) = (tempfile::tempdir().expect("a folder"), Port::free());
+    let (dir, port) = (tempfile::tempdir().expect("a folder"), Port::free());
     let settings = Settings::with(&[
-        ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
+        ("RNACOS_DATA_DIR", &dir.path().to_string_lossy()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
         ("RNACOS_HTTP_PORT", "0"),
         ("RNACOS_RAFT_NODE_ID", "2"),
@@ -216,8 +225,8 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
         port.setting(),
     ]);
     let is_closed = async {
-        until("the node has begun to join", async || {
-            folder.path().join("LOCK").exists()
+        wait_until("the node has begun to join", async || {
+            dir.path().join("LOCK").exists()
         })
         .await;
         assert!(TcpStream::connect(port.address).await.is_err());
@@ -232,27 +241,30 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
 #[tokio::test]
 async fn idle_connections_are_evicted_for_new_ones() {
     let port = Port::free();
-    let door = TestServer::open(&[port.setting()]).await;
+    let server = TestServer::open(&[port.setting()]).await;
     let mut open = Vec::new();
     for _ in 0..260 {
         let mut stream = port.connect().await;
         stream
-            .write_all(&framed(&dns_query("1-2-3-4.addr.nacos.")))
+            .write_all(&with_length_prefix(&dns_query("1-2-3-4.addr.nacos.")))
             .await
             .expect("sent");
-        assert_eq!(addresses(&next(&mut stream).await.expect("an answer")), "1.2.3.4");
+        assert_eq!(
+            addresses(&next_response(&mut stream).await.expect("an answer")),
+            "1.2.3.4"
+        );
         open.push(stream);
     }
-    assert!(metric(&door, "rnacos_dns_connections").await <= 256);
-    assert_eq!(next(&mut open[0]).await, None);
-    door.close().await;
+    assert!(metric(&server, "rnacos_dns_connections").await <= 256);
+    assert_eq!(next_response(&mut open[0]).await, None);
+    server.close().await;
 }
 
 #[tokio::test]
 async fn resolver_gets_all_responses_under_pressure() {
-    const NAME: &str = "1-2-3-4.addr.nacos.";
+    const QUERY_NAME: &str = "1-2-3-4.addr.nacos.";
     let port = Port::free();
-    let door = TestServer::open(&[port.setting()]).await;
+    let server = TestServer::open(&[port.setting()]).await;
     // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
         loop {
@@ -261,32 +273,37 @@ async fn resolver_gets_all_responses_under_pressure() {
         }
     });
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
-    port.ask(NAME).await;
-    until("there is pressure", async || {
-        metric(&door, "rnacos_pressure").await > 0
+    port.query_udp(QUERY_NAME).await;
+    wait_until("there is pressure", async || {
+        metric(&server, "rnacos_pressure").await > 0
     })
     .await;
     for _ in 0..100 {
         socket
-            .send_to(&dns_query(NAME), port.address)
+            .send_to(&dns_query(QUERY_NAME), port.address)
             .await
             .expect("sent");
     }
     for _ in 0..100 {
-        within("an answer", socket.recv(&mut [0; 512]))
+        with_timeout("an answer", socket.recv(&mut [0; 512]))
             .await
             .expect("received");
     }
     blocking.abort();
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test]
 async fn console_gets_dns_name_or_reason_for_none() {
     let port = Port::free();
-    let door = TestServer::open(&[OPEN, port.setting(), ("RNACOS_DNS_SUFFIX", "svc.example")]).await;
+    let server = TestServer::open(&[
+        CONSOLE_AUTH_DISABLED,
+        port.setting(),
+        ("RNACOS_DNS_SUFFIX", "svc.example"),
+    ])
+    .await;
     for name in ["pay", "Pay", "providers:a"] {
-        register(&door, &format!("serviceName={name}&ip=10.0.0.1")).await;
+        register(&server, &format!("serviceName={name}&ip=10.0.0.1")).await;
     }
     let other = |name| json!([{"namespaceId": "public", "groupName": "DEFAULT_GROUP", "name": name}]);
     for (service, name, reason, others) in [
@@ -300,19 +317,22 @@ async fn console_gets_dns_name_or_reason_for_none() {
             "fullName": name.map(|_| "pay.default-group.public.svc.example"), "isShadowed": false, "shadowedBy": null,
         });
         assert_eq!(
-            data(&door, &format!("services/dns?serviceName={service}")).await,
+            get_data(&server, &format!("services/dns?serviceName={service}")).await,
             expected
         );
     }
-    let list = data(&door, "services?pageNo=1&pageSize=10").await;
+    let list = get_data(&server, "services?pageNo=1&pageSize=10").await;
     let rows = list["pageItems"].as_array().expect("services").iter();
     let marked = rows
         .filter(|row| row["lacksDnsName"] == true)
         .map(|row| row["name"].as_str());
     assert_eq!(marked.flatten().collect::<Vec<_>>(), ["Pay", "providers:a"]);
-    door.close().await;
+    server.close().await;
 
-    let door = TestServer::open(&[OPEN]).await;
-    assert_eq!(data(&door, "services/dns?serviceName=pay").await["reason"], "off");
-    door.close().await;
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    assert_eq!(
+        get_data(&server, "services/dns?serviceName=pay").await["reason"],
+        "off"
+    );
+    server.close().await;
 }

@@ -11,49 +11,61 @@ use serde_json::Value;
 use support::test_server::{HttpResponse, TestServer};
 use tokio::task::JoinSet;
 
-const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
-const HOOKS: &str = "/nacos/v3/console/rnacos/webhooks";
+const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
+const WEBHOOKS_PATH: &str = "/nacos/v3/console/rnacos/webhooks";
 /// A disabled webhook, so nothing is sent.
-const HOOK: &str = "url=http://receiver.invalid/&on=false";
-const QUOTA: &str = "/nacos/v3/admin/cs/capacity?namespaceId=public";
+const DISABLED_WEBHOOK_PARAMS: &str = "url=http://receiver.invalid/&on=false";
+const QUOTA_PATH: &str = "/nacos/v3/admin/cs/capacity?namespaceId=public";
 
-async fn send(door: &TestServer, method: &str, target: &str) -> HttpResponse {
-    door.raw(format!(
-        "{method} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
-    ))
-    .await
+async fn send(server: &TestServer, method: &str, target: &str) -> HttpResponse {
+    server
+        .send_raw(format!(
+            "{method} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+        ))
+        .await
 }
 
-fn data(answer: HttpResponse) -> Value {
+fn response_data(answer: HttpResponse) -> Value {
     assert_eq!(answer.status, 200, "{}", answer.body);
     serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
 }
 
 /// Sends all requests concurrently.
-async fn send_concurrently(door: &Arc<TestServer>, method: &'static str, targets: Vec<String>) -> Vec<Value> {
+async fn send_concurrently(
+    server: &Arc<TestServer>,
+    method: &'static str,
+    targets: Vec<String>,
+) -> Vec<Value> {
     let mut requests = JoinSet::new();
     for target in targets {
-        let door = Arc::clone(door);
-        requests.spawn(async move { data(send(&door, method, &target).await) });
+        let server = Arc::clone(server);
+        requests.spawn(async move { response_data(send(&server, method, &target).await) });
     }
     requests.join_all().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_changes_are_all_kept() {
-    let door = Arc::new(TestServer::open(&[OPEN]).await);
-    let added = send_concurrently(&door, "POST", vec![format!("{HOOKS}?{HOOK}"); 20]).await;
+    let server = Arc::new(TestServer::open(&[CONSOLE_AUTH_DISABLED]).await);
+    let added = send_concurrently(
+        &server,
+        "POST",
+        vec![format!("{WEBHOOKS_PATH}?{DISABLED_WEBHOOK_PARAMS}"); 20],
+    )
+    .await;
     let numbers: BTreeSet<_> = added.iter().map(|hook| hook["number"].as_u64()).collect();
     assert_eq!(numbers.len(), 20, "{added:?}");
 
     let changes = ["name=chat", "form=slack", "language=zh"];
     send_concurrently(
-        &door,
+        &server,
         "PUT",
-        changes.map(|change| format!("{HOOKS}?number=1&{change}")).into(),
+        changes
+            .map(|change| format!("{WEBHOOKS_PATH}?number=1&{change}"))
+            .into(),
     )
     .await;
-    let hooks = data(door.get(HOOKS).await);
+    let hooks = response_data(server.get(WEBHOOKS_PATH).await);
     assert_eq!(
         ["name", "form", "language"].map(|field| &hooks[0][field]),
         ["chat", "slack", "zh"]
@@ -61,37 +73,55 @@ async fn concurrent_changes_are_all_kept() {
 
     let fields = ["quota", "maxSize", "maxAggrCount", "maxAggrSize"];
     send_concurrently(
-        &door,
+        &server,
         "POST",
-        fields.map(|field| format!("{QUOTA}&{field}=7")).into(),
+        fields.map(|field| format!("{QUOTA_PATH}&{field}=7")).into(),
     )
     .await;
-    let quota = data(door.get(QUOTA).await);
+    let quota = response_data(server.get(QUOTA_PATH).await);
     assert_eq!(fields.map(|field| quota[field].as_u64()), [Some(7); 4]);
-    Arc::into_inner(door)
+    Arc::into_inner(server)
         .expect("all requests have ended")
         .close()
         .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn webhooks_use_english_at_level_3() {
-    let door = TestServer::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let chinese = send(&door, "POST", &format!("{HOOKS}?{HOOK}&language=zh")).await;
+async fn webhooks_use_english_at_feature_level_3() {
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let chinese = send(
+        &server,
+        "POST",
+        &format!("{WEBHOOKS_PATH}?{DISABLED_WEBHOOK_PARAMS}&language=zh"),
+    )
+    .await;
     assert!(chinese.body.contains("need feature level 4"), "{chinese:?}");
-    data(send(&door, "POST", &format!("{HOOKS}?{HOOK}&language=en")).await);
-    assert_eq!(data(door.get(HOOKS).await)[0]["language"], "en");
-    data(send(&door, "DELETE", &format!("{HOOKS}?number=1")).await);
-    assert_eq!(data(door.get(HOOKS).await), Value::Array(Vec::new()));
-    door.close().await;
+    response_data(
+        send(
+            &server,
+            "POST",
+            &format!("{WEBHOOKS_PATH}?{DISABLED_WEBHOOK_PARAMS}&language=en"),
+        )
+        .await,
+    );
+    assert_eq!(
+        response_data(server.get(WEBHOOKS_PATH).await)[0]["language"],
+        "en"
+    );
+    response_data(send(&server, "DELETE", &format!("{WEBHOOKS_PATH}?number=1")).await);
+    assert_eq!(
+        response_data(server.get(WEBHOOKS_PATH).await),
+        Value::Array(Vec::new())
+    );
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unreadable_value_is_error_until_replaced() {
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let dir = folder.path().display().to_string();
+    let directory = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = directory.path().display().to_string();
     let settings = [
-        OPEN,
+        CONSOLE_AUTH_DISABLED,
         ("RNACOS_DATA_DIR", &dir),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
         ("RNACOS_HTTP_PORT", "0"),
@@ -100,8 +130,9 @@ async fn unreadable_value_is_error_until_replaced() {
         .await
         .expect("a server");
     let log = server.consensus().clone();
-    let door = TestServer::of(server, folder);
-    door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+    let test_server = TestServer::from_server(server, directory);
+    test_server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
     for name in ["syntax:public", "quota:namespace:public", "webhook:1"] {
         let damage = Command::Naming(NamingCommand::SwitchPut {
@@ -122,37 +153,48 @@ async fn unreadable_value_is_error_until_replaced() {
     for (method, target) in [
         ("GET", syntax),
         ("POST", publish),
-        ("GET", QUOTA),
-        ("POST", &format!("{QUOTA}&quota=7")),
-        ("GET", HOOKS),
+        ("GET", QUOTA_PATH),
+        ("POST", &format!("{QUOTA_PATH}&quota=7")),
+        ("GET", WEBHOOKS_PATH),
     ] {
-        let answer = send(&door, method, target).await;
+        let answer = send(&test_server, method, target).await;
         assert!(
             answer.body.contains("is invalid: set it again") && !answer.body.contains("hunter2"),
             "{target}: {answer:?}"
         );
     }
     assert!(
-        door.get("/metrics")
+        test_server
+            .get("/metrics")
             .await
             .body
             .contains("rnacos_webhooks_stopped 1")
     );
-    let added = data(send(&door, "POST", &format!("{HOOKS}?{HOOK}")).await);
-    assert_eq!(added["number"], 2, "the damaged hook keeps its number");
-
-    data(send(&door, "PUT", &format!("{syntax}?mode=warn")).await);
-    data(send(&door, "POST", publish).await);
-    data(
+    let added = response_data(
         send(
-            &door,
+            &test_server,
             "POST",
-            &format!("{QUOTA}&quota=1&maxSize=1&maxAggrCount=1&maxAggrSize=1"),
+            &format!("{WEBHOOKS_PATH}?{DISABLED_WEBHOOK_PARAMS}"),
         )
         .await,
     );
-    assert_eq!(data(door.get(QUOTA).await)["quota"], 1);
-    data(send(&door, "DELETE", &format!("{HOOKS}?number=1")).await);
-    assert_eq!(data(door.get(HOOKS).await)[0]["number"], 2);
-    door.close().await;
+    assert_eq!(added["number"], 2, "the damaged hook keeps its number");
+
+    response_data(send(&test_server, "PUT", &format!("{syntax}?mode=warn")).await);
+    response_data(send(&test_server, "POST", publish).await);
+    response_data(
+        send(
+            &test_server,
+            "POST",
+            &format!("{QUOTA_PATH}&quota=1&maxSize=1&maxAggrCount=1&maxAggrSize=1"),
+        )
+        .await,
+    );
+    assert_eq!(response_data(test_server.get(QUOTA_PATH).await)["quota"], 1);
+    response_data(send(&test_server, "DELETE", &format!("{WEBHOOKS_PATH}?number=1")).await);
+    assert_eq!(
+        response_data(test_server.get(WEBHOOKS_PATH).await)[0]["number"],
+        2
+    );
+    test_server.close().await;
 }

@@ -11,12 +11,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::cluster::{Cluster, Node};
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 
-const OLD: u32 = FEATURE_LEVEL_MAX - 1;
-const NEW: u32 = FEATURE_LEVEL_MAX;
+const OLD_FEATURE_LEVEL: u32 = FEATURE_LEVEL_MAX - 1;
+const NEW_FEATURE_LEVEL: u32 = FEATURE_LEVEL_MAX;
 
-fn version(feature_level: u32) -> Tuning {
+fn tuning_for_feature_level(feature_level: u32) -> Tuning {
     Tuning {
         feature_level,
         ..Tuning::default()
@@ -24,12 +24,12 @@ fn version(feature_level: u32) -> Tuning {
 }
 
 /// Reads the feature level from the metrics of a node.
-async fn level(http: SocketAddr) -> u32 {
+async fn read_feature_level(http: SocketAddr) -> u32 {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     let request = "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut page = String::new();
-    within("an answer", socket.read_to_string(&mut page))
+    with_timeout("an answer", socket.read_to_string(&mut page))
         .await
         .expect("an answer");
     let line = page
@@ -39,88 +39,98 @@ async fn level(http: SocketAddr) -> u32 {
 }
 
 async fn wait_for_level(cluster: &Cluster, wanted: u32) {
-    for http in cluster.http() {
-        until(&format!("{http} is at level {wanted}"), async || {
-            level(http).await == wanted
+    for http in cluster.http_addresses() {
+        wait_until(&format!("{http} is at level {wanted}"), async || {
+            read_feature_level(http).await == wanted
         })
         .await;
     }
 }
 
 async fn restart(cluster: &mut Cluster, id: u64, feature_level: u32) {
-    let node = cluster.take(id).halt().await.tuned(version(feature_level));
+    let node = cluster
+        .take(id)
+        .stop_keeping_data()
+        .await
+        .with_tuning(tuning_for_feature_level(feature_level));
     cluster.add(node.try_start().await.expect("it starts"));
-    cluster.settle().await;
+    cluster.wait_until_applied().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
-    let mut cluster = Cluster::of(3, version(OLD)).await;
+    let mut cluster = Cluster::start_with_voters(3, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
     for id in [3, 2] {
-        restart(&mut cluster, id, NEW).await;
-        wait_for_level(&cluster, OLD).await;
+        restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
+        wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
     }
     // A node can be downgraded to the old version until the level is raised.
-    restart(&mut cluster, 2, OLD).await;
-    restart(&mut cluster, 2, NEW).await;
-    wait_for_level(&cluster, OLD).await;
-    restart(&mut cluster, 1, NEW).await;
-    wait_for_level(&cluster, NEW).await;
+    restart(&mut cluster, 2, OLD_FEATURE_LEVEL).await;
+    restart(&mut cluster, 2, NEW_FEATURE_LEVEL).await;
+    wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+    restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
+    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
 
-    let stopped = cluster.take(3).halt().await;
-    let old = stopped.tuned(version(OLD));
+    let stopped = cluster.take(3).stop_keeping_data().await;
+    let old = stopped.with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL));
     let refused = old.try_start().await.err().expect("it is too old");
     let sentence = format!("{refused:#}");
     assert!(
-        sentence.contains(&format!("is at feature level {NEW}"))
-            && sentence.contains(&format!("supports levels up to {OLD}")),
+        sentence.contains(&format!("is at feature level {NEW_FEATURE_LEVEL}"))
+            && sentence.contains(&format!("supports levels up to {OLD_FEATURE_LEVEL}")),
         "{sentence}"
     );
-    let stranger = Node::fresh(4).tuned(version(OLD)).joining(cluster.peer_address());
+    let stranger = Node::fresh(4)
+        .with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL))
+        .joining(cluster.peer_address());
     let refused = stranger.try_start().await.err().expect("it is too old");
     let sentence = format!("{refused:#}");
     assert!(
-        sentence.contains(&format!("is at feature level {NEW}"))
-            && sentence.contains(&format!("levels up to {OLD}")),
+        sentence.contains(&format!("is at feature level {NEW_FEATURE_LEVEL}"))
+            && sentence.contains(&format!("levels up to {OLD_FEATURE_LEVEL}")),
         "{sentence}"
     );
     cluster.add(
-        old.tuned(version(NEW))
+        old.with_tuning(tuning_for_feature_level(NEW_FEATURE_LEVEL))
             .try_start()
             .await
             .expect("its data is untouched"),
     );
-    cluster.settle().await;
-    wait_for_level(&cluster, NEW).await;
+    cluster.wait_until_applied().await;
+    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_raises_level_automatically() {
-    let mut cluster = Cluster::of(1, version(OLD)).await;
-    wait_for_level(&cluster, OLD).await;
-    restart(&mut cluster, 1, NEW).await;
-    wait_for_level(&cluster, NEW).await;
+    let mut cluster = Cluster::start_with_voters(1, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
+    wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+    restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
+    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_member_pins_cluster_level_until_unpinned() {
-    let mut cluster = Cluster::of(2, version(OLD)).await;
-    let mut held = cluster.take(2).halt().await.tuned(version(NEW));
-    held.held = Some(OLD);
+    let mut cluster = Cluster::start_with_voters(2, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
+    let mut held = cluster
+        .take(2)
+        .stop_keeping_data()
+        .await
+        .with_tuning(tuning_for_feature_level(NEW_FEATURE_LEVEL));
+    held.held = Some(OLD_FEATURE_LEVEL);
     cluster.add(held.try_start().await.expect("it starts"));
-    cluster.settle().await;
-    restart(&mut cluster, 1, NEW).await;
+    cluster.wait_until_applied().await;
+    restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
     // Both nodes support the new level. If it had been raised, the old version could not start any more.
     for id in [1, 2] {
-        restart(&mut cluster, id, OLD).await;
-        wait_for_level(&cluster, OLD).await;
-        restart(&mut cluster, id, NEW).await;
+        restart(&mut cluster, id, OLD_FEATURE_LEVEL).await;
+        wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+        restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
     }
-    let mut released = cluster.take(2).halt().await;
+    let mut released = cluster.take(2).stop_keeping_data().await;
     released.held = None;
     cluster.add(released.try_start().await.expect("it starts"));
-    wait_for_level(&cluster, NEW).await;
+    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }

@@ -17,42 +17,45 @@ use tokio::net::TcpStream;
 use self::nacos::MockNacos;
 use support::cluster::Cluster;
 use support::test_server::{TestServer, read_response};
-use support::wait::{TEST_TIMEOUT, until};
+use support::wait::{TEST_TIMEOUT, wait_until};
 
-const ROUTE: &str = "/nacos/v3/console/rnacos/follow";
+const SYNC_PATH: &str = "/nacos/v3/console/rnacos/follow";
 
-async fn status(door: &TestServer) -> Value {
-    let answer = door.get(ROUTE).await;
+async fn status(server: &TestServer) -> Value {
+    let answer = server.get(SYNC_PATH).await;
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn open() -> TestServer {
+async fn start_server() -> TestServer {
     TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
-async fn follow(door: &TestServer, nacos: &MockNacos) {
+async fn start_sync(server: &TestServer, nacos: &MockNacos) {
     let form = format!("url={}", nacos.url);
     // The feature level is raised shortly after startup.
-    until("it follows", async || door.post(ROUTE, &form).await.status == 200).await;
+    wait_until("it follows", async || {
+        server.post(SYNC_PATH, &form).await.status == 200
+    })
+    .await;
 }
 
-async fn publish(door: &TestServer, group: &str, data_id: &str, content: &str) {
+async fn publish(server: &TestServer, group: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&group={group}&content={content}");
-    let answer = door.post("/nacos/v1/cs/configs", &form).await;
+    let answer = server.post("/nacos/v1/cs/configs", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-async fn config(door: &TestServer, group: &str, data_id: &str) -> Option<String> {
+async fn config(server: &TestServer, group: &str, data_id: &str) -> Option<String> {
     let target = format!("/nacos/v1/cs/configs?dataId={data_id}&group={group}");
-    let answer = door.get(&target).await;
+    let answer = server.get(&target).await;
     (answer.status == 200).then_some(answer.body)
 }
 
 /// Ports and weights of the instances that local subscribers see.
-async fn visible_instances(door: &TestServer, service: &str) -> Vec<(u64, f64)> {
+async fn visible_instances(server: &TestServer, service: &str) -> Vec<(u64, f64)> {
     let target = format!("/nacos/v1/ns/instance/list?serviceName={service}");
-    let body: Value = serde_json::from_str(&door.get(&target).await.body).unwrap_or_default();
+    let body: Value = serde_json::from_str(&server.get(&target).await.body).unwrap_or_default();
     let hosts = body["hosts"].as_array().cloned().unwrap_or_default();
     let hosts = hosts.iter().map(|host| {
         (
@@ -63,9 +66,9 @@ async fn visible_instances(door: &TestServer, service: &str) -> Vec<(u64, f64)> 
     hosts.collect()
 }
 
-async fn request(door: &TestServer, verb: &str, target: &str) {
-    let answer = door
-        .raw(format!(
+async fn request(server: &TestServer, verb: &str, target: &str) {
+    let answer = server
+        .send_raw(format!(
             "{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         ))
         .await;
@@ -73,20 +76,20 @@ async fn request(door: &TestServer, verb: &str, target: &str) {
 }
 
 /// Waits for one more config sync pass, by publishing a marker config and waiting until it is copied.
-async fn until_configs_are_compared(door: &TestServer, nacos: &MockNacos, mark: &str) {
+async fn wait_for_config_sync_pass(server: &TestServer, nacos: &MockNacos, mark: &str) {
     nacos.publish("g", mark, mark);
-    until("the configs are compared", async || {
-        config(door, "g", mark).await.as_deref() == Some(mark)
+    wait_until("the configs are compared", async || {
+        config(server, "g", mark).await.as_deref() == Some(mark)
     })
     .await;
 }
 
 /// Waits for one more service sync pass, in the same way.
-async fn until_services_are_compared(door: &TestServer, nacos: &MockNacos, mark: u16) {
+async fn wait_for_service_sync_pass(server: &TestServer, nacos: &MockNacos, mark: u16) {
     let service = format!("mark{mark}");
     nacos.connect(&service, "10.0.0.9", mark);
-    until("the services are compared", async || {
-        visible_instances(door, &service).await == [(mark.into(), 1.0)]
+    wait_until("the services are compared", async || {
+        visible_instances(server, &service).await == [(mark.into(), 1.0)]
     })
     .await;
 }
@@ -97,70 +100,70 @@ async fn configs_sync_in_both_directions() {
     nacos.publish("g", "theirs", "1");
     nacos.publish("g", "both", "there");
     nacos.publish("mapping", "com.shop.Order", "order,pay");
-    let door = open().await;
-    publish(&door, "g", "ours", "2").await;
-    publish(&door, "g", "both", "here").await;
-    publish(&door, "mapping", "com.shop.Order", "shop,order").await;
-    follow(&door, &nacos).await;
-    until("both sides have all configs", async || {
-        config(&door, "g", "theirs").await.as_deref() == Some("1")
-            && config(&door, "g", "both").await.as_deref() == Some("there")
+    let server = start_server().await;
+    publish(&server, "g", "ours", "2").await;
+    publish(&server, "g", "both", "here").await;
+    publish(&server, "mapping", "com.shop.Order", "shop,order").await;
+    start_sync(&server, &nacos).await;
+    wait_until("both sides have all configs", async || {
+        config(&server, "g", "theirs").await.as_deref() == Some("1")
+            && config(&server, "g", "both").await.as_deref() == Some("there")
             && nacos.config("g", "ours").as_deref() == Some("2")
     })
     .await;
-    until("the applications of both sides are listed", async || {
+    wait_until("the applications of both sides are listed", async || {
         let merged = Some("order,pay,shop".to_owned());
-        config(&door, "mapping", "com.shop.Order").await == merged
+        config(&server, "mapping", "com.shop.Order").await == merged
             && nacos.config("mapping", "com.shop.Order") == merged
     })
     .await;
-    let lost = status(&door).await["lost"].clone();
+    let lost = status(&server).await["lost"].clone();
     assert_eq!(lost[0]["dataId"], "both", "{lost}");
     let history = "/nacos/v1/cs/history?search=accurate&dataId=both&group=g&pageNo=1&pageSize=9";
-    assert!(door.get(history).await.body.contains("\"totalCount\":2"));
+    assert!(server.get(history).await.body.contains("\"totalCount\":2"));
 
-    publish(&door, "g", "theirs", "3").await;
+    publish(&server, "g", "theirs", "3").await;
     nacos.publish("g", "ours", "4");
-    until("later changes go both ways", async || {
+    wait_until("later changes go both ways", async || {
         nacos.config("g", "theirs").as_deref() == Some("3")
-            && config(&door, "g", "ours").await.as_deref() == Some("4")
+            && config(&server, "g", "ours").await.as_deref() == Some("4")
     })
     .await;
-    request(&door, "DELETE", "/nacos/v1/cs/configs?dataId=theirs&group=g").await;
-    until("a removal, too", async || nacos.config("g", "theirs").is_none()).await;
-    publish(&door, "g", "both", "later").await;
-    until("and a change of what was lost", async || {
+    request(&server, "DELETE", "/nacos/v1/cs/configs?dataId=theirs&group=g").await;
+    wait_until("a removal, too", async || nacos.config("g", "theirs").is_none()).await;
+    publish(&server, "g", "both", "later").await;
+    wait_until("and a change of what was lost", async || {
         nacos.config("g", "both").as_deref() == Some("later")
     })
     .await;
-    until_configs_are_compared(&door, &nacos, "mark").await;
-    assert_eq!(status(&door).await["lost"], lost, "nobody has looked at it yet");
-    request(&door, "PUT", &format!("{ROUTE}?action=dismiss")).await;
-    assert_eq!(status(&door).await["lost"], json!([]));
+    wait_for_config_sync_pass(&server, &nacos, "mark").await;
+    assert_eq!(status(&server).await["lost"], lost, "nobody has looked at it yet");
+    request(&server, "PUT", &format!("{SYNC_PATH}?action=dismiss")).await;
+    assert_eq!(status(&server).await["lost"], json!([]));
 
     // A second cluster must not sync with the same registry.
-    let other = open().await;
+    let other = start_server().await;
     let form = format!("url={}", nacos.url);
-    until("the other cluster is refused", async || {
-        let refused = other.post(ROUTE, &form).await;
+    wait_until("the other cluster is refused", async || {
+        let refused = other.post(SYNC_PATH, &form).await;
         refused.status == 400 && refused.body.contains("is already syncing with that registry")
     })
     .await;
     other.close().await;
 
-    request(&door, "PUT", &format!("{ROUTE}?action=pause")).await;
-    let finish = format!("DELETE {ROUTE} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    let refused = door.raw(&finish).await.body;
+    request(&server, "PUT", &format!("{SYNC_PATH}?action=pause")).await;
+    let finish = format!("DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    let refused = server.send_raw(&finish).await.body;
     assert!(
         refused.contains(r#""service":"copying","who":"paused"#),
         "{refused}"
     );
-    request(&door, "PUT", &format!("{ROUTE}?action=resume")).await;
-    request(&door, "DELETE", ROUTE).await;
-    until("nothing is followed", async || status(&door).await.is_null()).await;
+    request(&server, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
+    request(&server, "DELETE", SYNC_PATH).await;
+    wait_until("nothing is followed", async || status(&server).await.is_null()).await;
     assert_eq!(nacos.config("DEFAULT_GROUP", "rnacos.follow"), None);
-    assert_eq!(config(&door, "g", "ours").await.as_deref(), Some("4"));
-    door.close().await;
+    assert_eq!(config(&server, "g", "ours").await.as_deref(), Some("4"));
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -169,11 +172,11 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     for port in 1..=3 {
         nacos.connect("shop", "10.0.0.1", port);
     }
-    let door = open().await;
-    follow(&door, &nacos).await;
+    let server = start_server().await;
+    start_sync(&server, &nacos).await;
     let all = vec![(1, 1.0), (2, 1.0), (3, 1.0)];
-    until("the instances there are seen here", async || {
-        visible_instances(&door, "shop").await == all
+    wait_until("the instances there are seen here", async || {
+        visible_instances(&server, "shop").await == all
     })
     .await;
 
@@ -181,58 +184,60 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     // no difference.
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1&metadata=by%3Dapplication";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
-    request(&door, "POST", register).await;
+    request(&server, "POST", register).await;
     nacos.disconnect("10.0.0.1", 1);
-    until("its copy is there", async || {
-        request(&door, "PUT", beat).await;
-        nacos.listed("shop").contains(&("10.0.0.1:1".to_owned(), 1.0))
+    wait_until("its copy is there", async || {
+        request(&server, "PUT", beat).await;
+        nacos
+            .listed_instances("shop")
+            .contains(&("10.0.0.1:1".to_owned(), 1.0))
     })
     .await;
-    assert_eq!(nacos.listed("shop").len(), 3);
-    assert_eq!(visible_instances(&door, "shop").await, all);
-    until("beats keep the copy alive", async || {
-        request(&door, "PUT", beat).await;
-        assert_eq!(nacos.listed("shop").len(), 3);
-        nacos.beats("10.0.0.1:1") >= 2
+    assert_eq!(nacos.listed_instances("shop").len(), 3);
+    assert_eq!(visible_instances(&server, "shop").await, all);
+    wait_until("beats keep the copy alive", async || {
+        request(&server, "PUT", beat).await;
+        assert_eq!(nacos.listed_instances("shop").len(), 3);
+        nacos.heartbeat_count("10.0.0.1:1") >= 2
     })
     .await;
 
     // An unavailable remote registry causes no removals.
     nacos.state().is_closed = true;
     nacos.disconnect("10.0.0.1", 2);
-    until("the follower has asked several times", async || {
-        request(&door, "PUT", beat).await;
+    wait_until("the follower has asked several times", async || {
+        request(&server, "PUT", beat).await;
         nacos.state().refused >= 4
     })
     .await;
-    assert_eq!(visible_instances(&door, "shop").await.len(), 3);
+    assert_eq!(visible_instances(&server, "shop").await.len(), 3);
     nacos.state().is_closed = false;
-    until("what is gone there is gone here", async || {
-        request(&door, "PUT", beat).await;
-        visible_instances(&door, "shop").await == [(1, 1.0), (3, 1.0)]
+    wait_until("what is gone there is gone here", async || {
+        request(&server, "PUT", beat).await;
+        visible_instances(&server, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
 
     // The application migrates back. Nacos lists it twice until the synced instance is deleted.
     nacos.connect("shop", "10.0.0.1", 1);
-    until("the copy is deleted", async || {
-        request(&door, "PUT", beat).await;
-        nacos.listed("shop").len() == 2
+    wait_until("the copy is deleted", async || {
+        request(&server, "PUT", beat).await;
+        nacos.listed_instances("shop").len() == 2
     })
     .await;
     request(
-        &door,
+        &server,
         "DELETE",
         "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1",
     )
     .await;
-    until("it is seen here again", async || {
-        visible_instances(&door, "shop").await == [(1, 1.0), (3, 1.0)]
+    wait_until("it is seen here again", async || {
+        visible_instances(&server, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
-    let answer = door
-        .raw(format!(
-            "DELETE {ROUTE} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+    let answer = server
+        .send_raw(format!(
+            "DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         ))
         .await;
     assert!(
@@ -240,7 +245,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
         "somebody is still there: {}",
         answer.body
     );
-    door.close().await;
+    server.close().await;
 }
 
 /// A busy machine can only increase the duration, so one run within the limit shows that the server meets it.
@@ -256,78 +261,78 @@ async fn duplicate_listings_are_short_lived() {
 /// Migrates the applications of many services and back, and returns the longest time for which the mock Nacos listed an
 /// address twice because two clients had registered it.
 async fn longest_double_listing() -> Duration {
-    const SERVICES: u16 = 40;
+    const SERVICE_COUNT: u16 = 40;
     let nacos = MockNacos::start();
     let name = |port: u16| format!("shop{port}");
     let instance = |port: u16| {
         let name = name(port);
         format!("/nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.1&port={port}&metadata=by%3Dapplication")
     };
-    for port in 1..=SERVICES {
+    for port in 1..=SERVICE_COUNT {
         nacos.connect(&name(port), "10.0.0.1", port);
     }
-    let door = open().await;
-    follow(&door, &nacos).await;
+    let server = start_server().await;
+    start_sync(&server, &nacos).await;
     let beat = async || {
-        for port in 1..=SERVICES {
+        for port in 1..=SERVICE_COUNT {
             let beat = instance(port).replace("instance?", "instance/beat?");
-            request(&door, "PUT", &beat).await;
+            request(&server, "PUT", &beat).await;
         }
     };
-    until("all have a copy here", async || {
-        status(&door).await["copiesHere"] == SERVICES
+    wait_until("all have a copy here", async || {
+        status(&server).await["copiesHere"] == SERVICE_COUNT
     })
     .await;
-    for port in 1..=SERVICES {
+    for port in 1..=SERVICE_COUNT {
         nacos.disconnect("10.0.0.1", port);
-        request(&door, "POST", &instance(port)).await;
+        request(&server, "POST", &instance(port)).await;
     }
-    until("all have a copy there", async || {
+    wait_until("all have a copy there", async || {
         beat().await;
-        (1..=SERVICES).all(|port| nacos.listed(&name(port)).len() == 1)
+        (1..=SERVICE_COUNT).all(|port| nacos.listed_instances(&name(port)).len() == 1)
     })
     .await;
-    for port in 1..=SERVICES {
+    for port in 1..=SERVICE_COUNT {
         nacos.connect(&name(port), "10.0.0.1", port);
         // The applications connect one after the other, so that the server sees many small changes.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    until("no copy is left there", async || {
+    wait_until("no copy is left there", async || {
         beat().await;
-        status(&door).await["copiesThere"] == 0
+        status(&server).await["copiesThere"] == 0
     })
     .await;
     let longest = nacos.state().doubled_for;
     assert!(longest > Duration::ZERO, "nothing was listed twice");
-    door.close().await;
+    server.close().await;
     longest
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_can_be_changed_on_both_sides() {
     let nacos = MockNacos::start();
-    let door = open().await;
+    let server = start_server().await;
     let instance = "/nacos/v1/ns/instance?serviceName=db&ip=10.0.0.1&port=1&ephemeral=false";
-    request(&door, "POST", instance).await;
-    follow(&door, &nacos).await;
+    request(&server, "POST", instance).await;
+    start_sync(&server, &nacos).await;
     for (here, there) in [(2.0, 3.0), (4.0, 5.0)] {
-        request(&door, "PUT", &format!("{instance}&weight={here}")).await;
-        until("the change here is seen there", async || {
-            nacos.listed("db") == [("10.0.0.1:1".to_owned(), here)]
+        request(&server, "PUT", &format!("{instance}&weight={here}")).await;
+        wait_until("the change here is seen there", async || {
+            nacos.listed_instances("db") == [("10.0.0.1:1".to_owned(), here)]
         })
         .await;
         nacos.override_weight(1, there);
-        until("the change there is seen here", async || {
-            visible_instances(&door, "db").await == [(1, there)]
+        wait_until("the change there is seen here", async || {
+            visible_instances(&server, "db").await == [(1, there)]
         })
         .await;
         // This still holds after more sync passes.
         for mark in [1, 2] {
-            until_services_are_compared(&door, &nacos, mark + there as u16 * 10).await;
+            wait_for_service_sync_pass(&server, &nacos, mark + there as u16 * 10).await;
         }
-        assert_eq!(nacos.listed("db"), [("10.0.0.1:1".to_owned(), there)]);
+        assert_eq!(nacos.listed_instances("db"), [("10.0.0.1:1".to_owned(), there)]);
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -336,68 +341,71 @@ async fn operator_confirms_mass_removal_and_can_narrow_sync() {
     for port in 1..=4 {
         nacos.connect("shop", "10.0.0.1", port);
     }
-    let door = open().await;
-    follow(&door, &nacos).await;
-    until("all are seen here", async || {
-        visible_instances(&door, "shop").await.len() == 4
+    let server = start_server().await;
+    start_sync(&server, &nacos).await;
+    wait_until("all are seen here", async || {
+        visible_instances(&server, "shop").await.len() == 4
     })
     .await;
     for port in 1..=3 {
         nacos.disconnect("10.0.0.1", port);
     }
-    until("the removals wait", async || {
-        status(&door).await["instanceRemovals"]["unconfirmed"] == 3
+    wait_until("the removals wait", async || {
+        status(&server).await["instanceRemovals"]["unconfirmed"] == 3
     })
     .await;
-    assert_eq!(visible_instances(&door, "shop").await.len(), 4);
+    assert_eq!(visible_instances(&server, "shop").await.len(), 4);
     for action in ["pause", "confirm", "resume"] {
-        let before = status(&door).await["sinceMs"].clone();
-        request(&door, "PUT", &format!("{ROUTE}?action={action}")).await;
-        until("the follower has begun anew", async || {
-            status(&door).await["sinceMs"] != before
+        let before = status(&server).await["sinceMs"].clone();
+        request(&server, "PUT", &format!("{SYNC_PATH}?action={action}")).await;
+        wait_until("the follower has begun anew", async || {
+            status(&server).await["sinceMs"] != before
         })
         .await;
     }
-    until("they are carried out", async || {
-        visible_instances(&door, "shop").await == [(4, 1.0)]
+    wait_until("they are carried out", async || {
+        visible_instances(&server, "shop").await == [(4, 1.0)]
     })
     .await;
 
     let form = format!("url={}&namespaces=dev", nacos.url);
-    assert_eq!(door.post(ROUTE, &form).await.status, 200);
-    until("no copy is left outside the namespace", async || {
-        visible_instances(&door, "shop").await.is_empty()
+    assert_eq!(server.post(SYNC_PATH, &form).await.status, 200);
+    wait_until("no copy is left outside the namespace", async || {
+        visible_instances(&server, "shop").await.is_empty()
     })
     .await;
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_cluster_can_take_over_sync() {
     let (nacos, unused) = (MockNacos::start(), MockNacos::start());
-    let (first, second) = (open().await, open().await);
-    follow(&first, &nacos).await;
-    let refused = first.post(ROUTE, &format!("url={}", unused.url)).await;
+    let (first, second) = (start_server().await, start_server().await);
+    start_sync(&first, &nacos).await;
+    let refused = first.post(SYNC_PATH, &format!("url={}", unused.url)).await;
     assert_eq!(refused.status, 400, "{}", refused.body);
     assert_eq!(unused.config("DEFAULT_GROUP", "rnacos.follow"), None);
 
     let instance = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
     request(&first, "POST", instance).await;
-    until("its copy is there", async || !nacos.listed("shop").is_empty()).await;
-    let form = format!("url={}&takeOver=true", nacos.url);
-    until("the second one follows", async || {
-        second.post(ROUTE, &form).await.status == 200
+    wait_until("its copy is there", async || {
+        !nacos.listed_instances("shop").is_empty()
     })
     .await;
-    until("the first one pauses", async || {
+    let form = format!("url={}&takeOver=true", nacos.url);
+    wait_until("the second one follows", async || {
+        second.post(SYNC_PATH, &form).await.status == 200
+    })
+    .await;
+    wait_until("the first one pauses", async || {
         let status = status(&first).await;
         status["phase"] == "paused" && status["displacedBy"] != ""
     })
     .await;
-    until("its copy ends", async || {
+    wait_until("its copy ends", async || {
         request(&first, "PUT", beat).await;
-        nacos.listed("shop").is_empty()
+        nacos.listed_instances("shop").is_empty()
     })
     .await;
     assert_eq!(visible_instances(&first, "shop").await.len(), 1);
@@ -406,15 +414,15 @@ async fn another_cluster_can_take_over_sync() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sync_fails_over_before_copies_expire() {
+async fn sync_fails_over_before_synced_instances_expire() {
     let nacos = MockNacos::start();
     nacos.connect("shop", "10.0.0.1", 1);
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let begin = SyncTask {
         url: nacos.url.as_str().into(),
         ..SyncTask::default()
     };
-    until("it follows", async || {
+    wait_until("it follows", async || {
         let command = Command::Follow(Box::new(SyncEdit::Begin(begin.clone())));
         let core = cluster.node(1).server().consensus();
         core.propose(command, clock::now() + TEST_TIMEOUT).await == Ok(Outcome::FollowDone)
@@ -431,7 +439,7 @@ async fn sync_fails_over_before_copies_expire() {
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=2";
     let all_see = async |nodes: &[SocketAddr], ports: &[u16]| {
         ask(nodes[0], "PUT", beat).await;
-        let mut seen = nacos.listed("shop").len() == ports.len();
+        let mut seen = nacos.listed_instances("shop").len() == ports.len();
         for node in nodes {
             let body = ask(*node, "GET", list).await.body;
             seen &= ports
@@ -440,26 +448,30 @@ async fn sync_fails_over_before_copies_expire() {
         }
         seen
     };
-    until("the application is registered", async || {
-        ask(cluster.http()[0], "POST", register).await.status == 200
+    wait_until("the application is registered", async || {
+        ask(cluster.http_addresses()[0], "POST", register).await.status == 200
     })
     .await;
-    until("everybody sees both", async || {
-        all_see(&cluster.http(), &[1, 2]).await
+    wait_until("everybody sees both", async || {
+        all_see(&cluster.http_addresses(), &[1, 2]).await
     })
     .await;
 
     let leader = cluster.leader().await;
     cluster.take(leader).stop().await;
-    let left = cluster.http();
-    let beats = nacos.beats("10.0.0.1:2");
-    until("a successor keeps the copy alive", async || {
-        assert!(all_see(&left, &[1, 2]).await, "{:?}", nacos.listed("shop"));
-        nacos.beats("10.0.0.1:2") >= beats + 2
+    let left = cluster.http_addresses();
+    let beats = nacos.heartbeat_count("10.0.0.1:2");
+    wait_until("a successor keeps the copy alive", async || {
+        assert!(
+            all_see(&left, &[1, 2]).await,
+            "{:?}",
+            nacos.listed_instances("shop")
+        );
+        nacos.heartbeat_count("10.0.0.1:2") >= beats + 2
     })
     .await;
     nacos.connect("shop", "10.0.0.1", 3);
-    until("the successor copies, too", async || {
+    wait_until("the successor copies, too", async || {
         all_see(&left, &[1, 2, 3]).await
     })
     .await;

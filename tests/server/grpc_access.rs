@@ -14,9 +14,9 @@ use proto::nacos::naming::{
     ServiceListRequest, ServiceQueryRequest, SubscribeServiceRequest,
 };
 use proto::nacos::remote::HealthCheckRequest;
-use support::accounts::{assert_matches_fixture, post, server_with_auth, token, user};
+use support::accounts::{assert_matches_fixture, create_user, post, server_with_auth, token};
 use support::grpc_node::Client;
-use support::wait::until;
+use support::wait::wait_until;
 
 fn publish(content: &str) -> ConfigPublishRequest<'_> {
     ConfigPublishRequest {
@@ -71,9 +71,9 @@ macro_rules! lines {
     ($table:ident, $clients:ident, $($request:expr;)*) => {
         $(
             let request = $request;
-            let mut line = format!("{:<30}", name_of(&request));
+            let mut line = format!("{:<30}", message_type_name(&request));
             for (name, client, token) in &mut $clients {
-                let answer = client.ask_with(&request, &[("accessToken", token)]).await;
+                let answer = client.send_request_with_headers(&request, &[("accessToken", token)]).await;
                 let may = if answer.body["errorCode"] == 403 { "-" } else { "yes" };
                 write!(line, " {may:<width$}", width = name.len()).expect("a text");
             }
@@ -82,7 +82,7 @@ macro_rules! lines {
     };
 }
 
-fn name_of<M: proto::nacos::Message>(_: &M) -> &'static str {
+fn message_type_name<M: proto::nacos::Message>(_: &M) -> &'static str {
     M::TYPE
 }
 
@@ -90,8 +90,8 @@ fn name_of<M: proto::nacos::Message>(_: &M) -> &'static str {
 /// updates the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_matrix_matches_fixture() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
     let mut clients = Vec::new();
     for (name, resource, action) in [
         ("nobody", "", ""),
@@ -104,9 +104,13 @@ async fn permission_matrix_matches_fixture() {
         let token = match name {
             "nobody" => String::new(),
             "admin" => admin.clone(),
-            name => user(&door, &admin, name, resource, action).await,
+            name => create_user(&server, &admin, name, resource, action).await,
         };
-        clients.push((name, Client::at(door.grpc_address()).await, token));
+        clients.push((
+            name,
+            Client::connect_to_address(server.grpc_address()).await,
+            token,
+        ));
     }
     let mut table = String::from(
         "Who may ask what of namespace dev, group g over gRPC, when applications need a login.\n\n",
@@ -155,65 +159,75 @@ async fn permission_matrix_matches_fixture() {
         };
     }
     assert_matches_fixture("rights_grpc.txt", &table);
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revoking_permission_ends_only_affected_watches() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
-    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
-    let keeper = user(&door, &admin, "keeper", "dev:*:*", "rw").await;
-    let mut writer = Client::at(door.grpc_address()).await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
+    let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
+    let keeper = create_user(&server, &admin, "keeper", "dev:*:*", "rw").await;
+    let mut writer = Client::connect_to_address(server.grpc_address()).await;
     let (mut loses, mut keeps) = (
-        Client::at(door.grpc_address()).await,
-        Client::at(door.grpc_address()).await,
+        Client::connect_to_address(server.grpc_address()).await,
+        Client::connect_to_address(server.grpc_address()).await,
     );
     for (client, token) in [(&mut loses, &reader), (&mut keeps, &keeper)] {
         let header = [("accessToken", token.as_str())];
         assert_eq!(
-            client.ask_with(&subscribe(), &header).await.body["resultCode"],
+            client.send_request_with_headers(&subscribe(), &header).await.body["resultCode"],
             200
         );
-        assert_eq!(client.ask_with(&listen(), &header).await.body["resultCode"], 200);
+        assert_eq!(
+            client.send_request_with_headers(&listen(), &header).await.body["resultCode"],
+            200
+        );
     }
 
     let revoke = format!(
         "DELETE /nacos/v1/auth/permissions?role=of-reader&resource=dev:*:*&action=r&accessToken={admin} HTTP/1.1\r\n\
          host: x\r\n\r\n"
     );
-    assert_eq!(door.raw(revoke).await.status, 200);
-    wait_for_permission_check(&door, &admin).await;
+    assert_eq!(server.send_raw(revoke).await.status, 200);
+    wait_for_permission_check(&server, &admin).await;
 
     let header = [("accessToken", admin.as_str())];
     assert_eq!(
-        writer.ask_with(&register(80), &header).await.body["resultCode"],
+        writer
+            .send_request_with_headers(&register(80), &header)
+            .await
+            .body["resultCode"],
         200
     );
     assert_eq!(
-        writer.ask_with(&publish("1"), &header).await.body["resultCode"],
+        writer
+            .send_request_with_headers(&publish("1"), &header)
+            .await
+            .body["resultCode"],
         200
     );
-    let mut told = vec![
-        keeps.pushed().await.type_name().to_owned(),
-        keeps.pushed().await.type_name().to_owned(),
+    let mut reported = vec![
+        keeps.expect_push().await.type_name().to_owned(),
+        keeps.expect_push().await.type_name().to_owned(),
     ];
-    told.sort_unstable();
-    assert_eq!(told, ["ConfigChangeNotifyRequest", "NotifySubscriberRequest"]);
-    let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.pushed()).await;
+    reported.sort_unstable();
+    assert_eq!(reported, ["ConfigChangeNotifyRequest", "NotifySubscriberRequest"]);
+    let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.expect_push()).await;
     assert!(waited.is_err(), "told of {}", waited.expect("a push").type_name());
 
     // A pending long poll is rejected at the moment when it would report a change.
-    let token = user(&door, &admin, "poller", "dev:*:*", "r").await;
+    let token = create_user(&server, &admin, "poller", "dev:*:*", "r").await;
     let poll = format!(
         "POST /nacos/v1/cs/configs/listener?accessToken={token} HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 30000\r\n\
          content-type: application/x-www-form-urlencoded\r\ncontent-length: 81\r\n\r\n\
          Listening-Configs=a%02g%02c4ca4238a0b923820dcc509a6f75849b%02dev%01&ignored=aaaaa"
     );
-    let (held, ()) = tokio::join!(door.raw(poll), async {
+    let (held, ()) = tokio::join!(server.send_raw(poll), async {
         let metrics = format!("/metrics?accessToken={admin}");
-        until("the poll waits", async || {
-            door.get(&metrics)
+        wait_until("the poll waits", async || {
+            server
+                .get(&metrics)
                 .await
                 .body
                 .contains("\nrnacos_config_listeners_waiting 1\n")
@@ -222,9 +236,9 @@ async fn revoking_permission_ends_only_affected_watches() {
         let delete = "role=of-poller&username=poller";
         let delete =
             format!("DELETE /nacos/v1/auth/roles?{delete}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-        assert_eq!(door.raw(delete).await.status, 200);
+        assert_eq!(server.send_raw(delete).await.status, 200);
         let written = post(
-            &door,
+            &server,
             "/nacos/v1/cs/configs",
             "dataId=a&group=g&tenant=dev&content=2",
             &admin,
@@ -232,7 +246,7 @@ async fn revoking_permission_ends_only_affected_watches() {
         assert_eq!(written.await.body, "true");
     });
     assert_eq!(held.status, 403, "{held:?}");
-    door.close().await;
+    server.close().await;
 }
 
 /// At feature level 1 there are no users yet. Clients try another node, and keep their cached configs.
@@ -243,19 +257,19 @@ async fn node_without_users_rejects_like_starting_node() {
         ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let door = support::test_server::TestServer::open(&settings).await;
-    let mut client = Client::at(door.grpc_address()).await;
+    let server = support::test_server::TestServer::open(&settings).await;
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),
         ..ConfigQueryRequest::default()
     };
     let refused = [
-        client.ask(&query).await,
-        client.ask(&publish("1")).await,
-        client.ask(&listen()).await,
-        client.ask(&register(1)).await,
-        client.ask(&subscribe()).await,
+        client.send_request(&query).await,
+        client.send_request(&publish("1")).await,
+        client.send_request(&listen()).await,
+        client.send_request(&register(1)).await,
+        client.send_request(&subscribe()).await,
     ];
     for answer in refused {
         assert_eq!(answer.body["errorCode"], 300, "{answer:?}");
@@ -263,5 +277,5 @@ async fn node_without_users_rejects_like_starting_node() {
         let is_about_configs = answer.type_name.starts_with("Config");
         assert!(!is_about_configs, "{answer:?}");
     }
-    door.close().await;
+    server.close().await;
 }

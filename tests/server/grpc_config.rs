@@ -8,19 +8,19 @@ use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
     ConfigRemoveRequest,
 };
-use requests::{ConfigClient as _, Node, batch, key_of, listening, publish};
+use requests::{ConfigClient as _, Node, batch_listen_request, listening_client, publish, pushed_config_key};
 use serde_json::{Value, json};
 use support::grpc_client as client;
-use support::wait::within;
+use support::wait::with_timeout;
 
-const MD5_OF_ONE: &str = "c4ca4238a0b923820dcc509a6f75849b";
+const MD5_OF_CONTENT_1: &str = "c4ca4238a0b923820dcc509a6f75849b";
 
 #[tokio::test]
 async fn published_config_is_immediately_readable_in_sdk_format() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let published = client
-        .ask(&ConfigPublishRequest {
+        .send_request(&ConfigPublishRequest {
             request_id: Some("7".into()),
             addition_map: [
                 ("type", "properties"),
@@ -49,7 +49,7 @@ async fn published_config_is_immediately_readable_in_sdk_format() {
     assert_eq!(read.type_name, "ConfigQueryResponse");
     assert_eq!(
         read.body,
-        json!({"resultCode": 200, "errorCode": 0, "success": true, "content": "1", "md5": MD5_OF_ONE,
+        json!({"resultCode": 200, "errorCode": 0, "success": true, "content": "1", "md5": MD5_OF_CONTENT_1,
             "contentType": "properties", "encryptedDataKey": "k", "lastModified": null, "beta": false})
     );
     node.stop().await;
@@ -62,16 +62,16 @@ async fn unmodified_content_is_not_resent() {
     let mut client = node.client().await;
     client.publish("app", "1").await;
     let mut asked = requests::query("app");
-    asked.local_md5 = Some(MD5_OF_ONE.into());
-    let mut known = client.ask(&asked).await;
+    asked.local_md5 = Some(MD5_OF_CONTENT_1.into());
+    let mut known = client.send_request(&asked).await;
     drop(known.body["lastModified"].take());
     assert_eq!(
         known.body,
-        json!({"resultCode": 500, "errorCode": 304, "success": false, "message": "not modified", "md5": MD5_OF_ONE,
+        json!({"resultCode": 500, "errorCode": 304, "success": false, "message": "not modified", "md5": MD5_OF_CONTENT_1,
             "contentType": "text", "lastModified": null, "beta": false})
     );
     client.publish("app", "2").await;
-    assert_eq!(client.ask(&asked).await.body["content"], "2");
+    assert_eq!(client.send_request(&asked).await.body["content"], "2");
     node.stop().await;
 }
 
@@ -91,13 +91,17 @@ async fn missing_config_uses_typed_response_with_all_numeric_fields() {
         tag: Some("blue".into()),
         ..requests::query("app")
     };
-    assert_eq!(client.ask(&tagged).await.body, not_found, "no fall-through");
+    assert_eq!(
+        client.send_request(&tagged).await.body,
+        not_found,
+        "no fall-through"
+    );
     let removal = ConfigRemoveRequest {
         data_id: "none".into(),
         group: "g".into(),
         ..ConfigRemoveRequest::default()
     };
-    let removed = client.ask(&removal).await;
+    let removed = client.send_request(&removal).await;
     assert_eq!(removed.type_name, "ConfigRemoveResponse");
     assert_eq!(
         removed.body,
@@ -131,9 +135,12 @@ async fn invalid_parameters_get_typed_response() {
             group: "g".into(),
             ..ConfigRemoveRequest::default()
         };
-        check(client.ask(&removal).await, "ConfigRemoveResponse");
-        let listen = batch(&[(data_id, "", "")]);
-        check(client.ask(&listen).await, "ConfigChangeBatchListenResponse");
+        check(client.send_request(&removal).await, "ConfigRemoveResponse");
+        let listen = batch_listen_request(&[(data_id, "", "")]);
+        check(
+            client.send_request(&listen).await,
+            "ConfigChangeBatchListenResponse",
+        );
     }
     for content in ["", "  "] {
         check(client.publish("app", content).await, "ConfigPublishResponse");
@@ -142,7 +149,7 @@ async fn invalid_parameters_get_typed_response() {
         addition_map: [("tag".into(), "t".repeat(17).into())].into(),
         ..publish("app", "1")
     };
-    check(client.ask(&long_tag).await, "ConfigPublishResponse");
+    check(client.send_request(&long_tag).await, "ConfigPublishResponse");
     let read = client.query("app").await;
     assert_eq!(read.body["errorCode"], 300, "nothing was changed");
     node.stop().await;
@@ -151,7 +158,7 @@ async fn invalid_parameters_get_typed_response() {
 #[tokio::test]
 async fn gray_versions_match_by_address_and_tag() {
     let node = Node::start().await;
-    let (mut client, mut other) = (node.client().await, node.client_at("10.9.9.9").await);
+    let (mut client, mut other) = (node.client().await, node.client_with_ip("10.9.9.9").await);
     client.publish("app", "formal").await;
     for (key, value, content) in [
         ("betaIps", "10.9.9.9,10.9.9.8", "beta"),
@@ -161,7 +168,7 @@ async fn gray_versions_match_by_address_and_tag() {
             addition_map: [(key.into(), value.into())].into(),
             ..publish("app", content)
         };
-        assert_eq!(client.ask(&variant).await.body["resultCode"], 200);
+        assert_eq!(client.send_request(&variant).await.body["resultCode"], 200);
     }
     let formal = client.query("app").await.body;
     assert_eq!(
@@ -177,13 +184,13 @@ async fn gray_versions_match_by_address_and_tag() {
         tag: Some("blue".into()),
         ..requests::query("app")
     };
-    let tagged = other.ask(&asked).await.body;
+    let tagged = other.send_request(&asked).await.body;
     assert_eq!(
         (&tagged["content"], &tagged["tag"]),
         (&json!("tagged"), &json!("blue"))
     );
     let by_header = client
-        .ask_with(&requests::query("app"), &[("Vipserver-Tag", "blue")])
+        .send_request_with_headers(&requests::query("app"), &[("Vipserver-Tag", "blue")])
         .await
         .body;
     assert_eq!(
@@ -197,8 +204,8 @@ async fn gray_versions_match_by_address_and_tag() {
         tag: Some("blue".into()),
         ..ConfigRemoveRequest::default()
     };
-    assert_eq!(client.ask(&removal).await.body["resultCode"], 200);
-    assert_eq!(client.ask(&asked).await.body["errorCode"], 300);
+    assert_eq!(client.send_request(&removal).await.body["resultCode"], 200);
+    assert_eq!(client.send_request(&asked).await.body["errorCode"], 300);
     assert_eq!(client.query("app").await.body["content"], "formal");
     node.stop().await;
 }
@@ -212,7 +219,9 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
         content: content.into(),
         ..publish("app", "")
     };
-    let absent = client.ask(&compare("1".to_owned(), MD5_OF_ONE)).await;
+    let absent = client
+        .send_request(&compare("1".to_owned(), MD5_OF_CONTENT_1))
+        .await;
     assert_eq!(absent.body["resultCode"], 200, "what is absent is inserted");
     for round in 0..5 {
         client.publish("app", "1").await;
@@ -221,7 +230,9 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
             let mut client = node.client().await;
             racers.push(tokio::spawn(async move {
                 let content = format!("{round} {racer}");
-                let answer = client.ask(&compare(content.clone(), MD5_OF_ONE)).await;
+                let answer = client
+                    .send_request(&compare(content.clone(), MD5_OF_CONTENT_1))
+                    .await;
                 (content, answer)
             }));
         }
@@ -265,7 +276,7 @@ async fn concurrent_create_if_absent_has_one_winner() {
                     data_id: name.as_str().into(),
                     ..request
                 };
-                client.ask(&request).await.body["resultCode"] == 200
+                client.send_request(&request).await.body["resultCode"] == 200
             }));
         }
         let mut winners = Vec::new();
@@ -289,15 +300,15 @@ async fn listen_returns_changed_keys_as_client_spelled_them() {
     client.publish("old", "1").await;
     let request = ConfigBatchListenRequest {
         request_id: Some("9".into()),
-        ..batch(&[
-            ("same", MD5_OF_ONE, "public"),
+        ..batch_listen_request(&[
+            ("same", MD5_OF_CONTENT_1, "public"),
             ("old", "0123456789abcdef0123456789abcdef", "public"),
             ("old", "", "PUBLIC"),
-            ("gone", MD5_OF_ONE, ""),
+            ("gone", MD5_OF_CONTENT_1, ""),
             ("never", "", ""),
         ])
     };
-    let answer = client.ask(&request).await;
+    let answer = client.send_request(&request).await;
     assert_eq!(answer.type_name, "ConfigChangeBatchListenResponse");
     let key = |data_id: &str, tenant: &str| json!({"group": "g", "dataId": data_id, "tenant": tenant});
     assert_eq!(
@@ -307,13 +318,15 @@ async fn listen_returns_changed_keys_as_client_spelled_them() {
     );
     // The format of the Java SDK: without tenant, MD5 and `listen`.
     let body = br#"{"configListenContexts":[{"group":"g","dataId":"same","tenant":null,"md5":null}]}"#;
-    let answer = client.ask_as(ConfigBatchListenRequest::TYPE, body).await;
+    let answer = client
+        .send_raw_request(ConfigBatchListenRequest::TYPE, body)
+        .await;
     assert_eq!(answer.body["changedConfigs"], json!([key("same", "")]));
     let stop = ConfigBatchListenRequest {
         listen: false,
-        ..batch(&[("same", "", ""), ("old", "", ""), ("unknown", "", "")])
+        ..batch_listen_request(&[("same", "", ""), ("old", "", ""), ("unknown", "", "")])
     };
-    let answer = client.ask(&stop).await;
+    let answer = client.send_request(&stop).await;
     assert_eq!(
         answer.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "changedConfigs": []})
@@ -326,14 +339,17 @@ async fn changes_are_pushed_in_sdk_format_and_then_readable() {
     let node = Node::start().await;
     let (mut client, mut writer) = (node.client().await, node.client().await);
     writer.publish("app", "0").await;
-    let request = batch(&[
+    let request = batch_listen_request(&[
         ("app", "cfcd208495d565ef66e7dff9f98764da", "public"),
         ("new", "", ""),
     ]);
-    assert_eq!(client.ask(&request).await.body["changedConfigs"], json!([]));
+    assert_eq!(
+        client.send_request(&request).await.body["changedConfigs"],
+        json!([])
+    );
     for version in ["1", "2", "3"] {
         writer.publish("app", version).await;
-        let push = client.pushed().await;
+        let push = client.expect_push().await;
         assert_eq!(push.type_name(), "ConfigChangeNotifyRequest");
         let mut body: Value = client::json(&push);
         assert!(body["requestId"].take().is_string());
@@ -352,9 +368,9 @@ async fn changes_are_pushed_in_sdk_format_and_then_readable() {
     }
     writer.publish("app", "3").await;
     writer.publish("new", "1").await;
-    let push = client.pushed().await;
+    let push = client.expect_push().await;
     assert_eq!(
-        key_of(&push),
+        pushed_config_key(&push),
         ("new".to_owned(), String::new()),
         "the same content again is no change"
     );
@@ -362,13 +378,13 @@ async fn changes_are_pushed_in_sdk_format_and_then_readable() {
 
     let stop = ConfigBatchListenRequest {
         listen: false,
-        ..batch(&[("app", "", "")])
+        ..batch_listen_request(&[("app", "", "")])
     };
-    client.ask(&stop).await;
+    client.send_request(&stop).await;
     writer.publish("app", "4").await;
     writer.publish("new", "2").await;
     assert_eq!(
-        key_of(&client.pushed().await).0,
+        pushed_config_key(&client.expect_push().await).0,
         "new",
         "nothing of what nobody listens to"
     );
@@ -387,9 +403,12 @@ async fn last_publish_of_burst_reaches_every_listener() {
         listeners.push(tokio::spawn(async move {
             let mut md5 = String::new();
             loop {
-                let changed = client.ask(&batch(&[("app", &md5, "")])).await.body;
+                let changed = client
+                    .send_request(&batch_listen_request(&[("app", &md5, "")]))
+                    .await
+                    .body;
                 if changed["changedConfigs"] == json!([]) {
-                    let push = client.pushed().await;
+                    let push = client.expect_push().await;
                     client.acknowledge(&push, "ConfigChangeNotifyResponse").await;
                     continue;
                 }
@@ -406,7 +425,7 @@ async fn last_publish_of_burst_reaches_every_listener() {
     }
     writer.publish("app", "last").await;
     for listener in listeners {
-        within("a listener ends", listener)
+        with_timeout("a listener ends", listener)
             .await
             .expect("every listener sees the last one");
     }
@@ -421,10 +440,13 @@ async fn ten_thousand_keys_and_large_contents_are_accepted() {
         .map(|n| format!("com.example.service-{n}.yaml"))
         .collect();
     let keys: Vec<_> = names.iter().map(|name| (name.as_str(), "", "")).collect();
-    assert_eq!(client.ask(&batch(&keys)).await.body["changedConfigs"], json!([]));
+    assert_eq!(
+        client.send_request(&batch_listen_request(&keys)).await.body["changedConfigs"],
+        json!([])
+    );
     client.publish(&names[9_999], "1").await;
-    let push = client.pushed().await;
-    assert_eq!(key_of(&push).0, names[9_999]);
+    let push = client.expect_push().await;
+    assert_eq!(pushed_config_key(&push).0, names[9_999]);
     client.acknowledge(&push, "ConfigChangeNotifyResponse").await;
 
     let content = "é\"\\\n€😀 ".repeat(500_000);
@@ -450,15 +472,15 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
         initializing: true,
         ..ConfigFuzzyWatchRequest::default()
     };
-    let answer = client.ask(&watch).await;
+    let answer = client.send_request(&watch).await;
     assert_eq!(answer.type_name, "ConfigFuzzyWatchResponse");
     assert_eq!(
         answer.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true})
     );
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for batch in 1..=2 {
-        let push = client.pushed().await;
+        let push = client.expect_push().await;
         assert_eq!(push.type_name(), "ConfigFuzzyWatchSyncRequest");
         let body = client::json(&push);
         assert_eq!(
@@ -475,13 +497,13 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
                 &json!({})
             )
         );
-        told.extend(body["contexts"].as_array().expect("an array").clone());
+        reported.extend(body["contexts"].as_array().expect("an array").clone());
         client.acknowledge(&push, "ConfigFuzzyWatchSyncResponse").await;
     }
-    assert_eq!(told.len(), 25);
-    assert!(told.contains(&json!({"groupKey": "app-gone+g+public", "changedType": "DELETE_CONFIG"})));
-    assert!(told.contains(&json!({"groupKey": "app-24+g+public", "changedType": "ADD_CONFIG"})));
-    let push = client.pushed().await;
+    assert_eq!(reported.len(), 25);
+    assert!(reported.contains(&json!({"groupKey": "app-gone+g+public", "changedType": "DELETE_CONFIG"})));
+    assert!(reported.contains(&json!({"groupKey": "app-24+g+public", "changedType": "ADD_CONFIG"})));
+    let push = client.expect_push().await;
     let body = client::json(&push);
     assert_eq!(
         (&body["syncType"], &body["contexts"]),
@@ -498,7 +520,7 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
         ..ConfigRemoveRequest::default()
     };
     for change in ["ADD_CONFIG", "DELETE_CONFIG"] {
-        let push = client.pushed().await;
+        let push = client.expect_push().await;
         let mut body = client::json(&push);
         body["requestId"].take();
         assert_eq!(push.type_name(), "ConfigFuzzyWatchChangeNotifyRequest");
@@ -510,7 +532,7 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
         client
             .acknowledge(&push, "ConfigFuzzyWatchChangeNotifyResponse")
             .await;
-        writer.ask(&removal).await;
+        writer.send_request(&removal).await;
     }
     node.stop().await;
 }
@@ -525,26 +547,28 @@ async fn fuzzy_watch_limits_are_reported() {
         ..ConfigFuzzyWatchRequest::default()
     };
     for n in 0..20 {
-        let answer = client.ask(&watch(format!("public>>g{n}>>*"), "WATCH")).await;
+        let answer = client
+            .send_request(&watch(format!("public>>g{n}>>*"), "WATCH"))
+            .await;
         assert_eq!(answer.body["resultCode"], 200);
     }
     let more = watch("public>>more>>*".to_owned(), "WATCH");
-    let answer = client.ask(&more).await;
+    let answer = client.send_request(&more).await;
     assert_eq!(
         (&answer.body["resultCode"], &answer.body["errorCode"]),
         (&json!(500), &json!(50_310))
     );
     assert_eq!(answer.type_name, "ConfigFuzzyWatchResponse");
     let cancel = client
-        .ask(&watch("public>>g0>>*".to_owned(), "CANCEL_WATCH"))
+        .send_request(&watch("public>>g0>>*".to_owned(), "CANCEL_WATCH"))
         .await;
     assert_eq!(cancel.body["resultCode"], 200);
-    assert_eq!(client.ask(&more).await.body["resultCode"], 200);
+    assert_eq!(client.send_request(&more).await.body["resultCode"], 200);
     for wrong in [
         watch("public>>g".to_owned(), "WATCH"),
         watch("public>>g>>*".to_owned(), "LOOK"),
     ] {
-        let answer = client.ask(&wrong).await;
+        let answer = client.send_request(&wrong).await;
         assert_eq!(
             (&answer.body["resultCode"], &answer.body["errorCode"]),
             (&json!(500), &json!(400))
@@ -557,10 +581,13 @@ async fn fuzzy_watch_limits_are_reported() {
 #[tokio::test]
 async fn watches_are_removed_with_connection() {
     let node = Node::start().await;
-    let (client, mut other) = (listening(&node, "a").await, listening(&node, "a").await);
+    let (client, mut other) = (
+        listening_client(&node, "a").await,
+        listening_client(&node, "a").await,
+    );
     drop(client);
     other.publish("a", "1").await;
-    assert_eq!(key_of(&other.pushed().await).0, "a");
+    assert_eq!(pushed_config_key(&other.expect_push().await).0, "a");
     node.stop().await;
 }
 
@@ -569,15 +596,19 @@ async fn watches_are_removed_with_connection() {
 #[tokio::test]
 async fn rust_sdk_is_notified_before_connection_closes() {
     let node = Node::start().await;
-    let mut rust = node.client_of("Nacos-Rust-Client:0.8.3", "10.1.2.4").await;
-    let answer = rust.ask(&batch(&[("a", "", "")])).await;
+    let mut rust = node
+        .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.4")
+        .await;
+    let answer = rust.send_request(&batch_listen_request(&[("a", "", "")])).await;
     assert_eq!(answer.body["changedConfigs"], json!([]));
-    let mut silent = node.client_of("Nacos-Rust-Client:0.8.3", "10.1.2.5").await;
-    let mut other = listening(&node, "a").await;
+    let mut silent = node
+        .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.5")
+        .await;
+    let mut other = listening_client(&node, "a").await;
     let pushes = async {
-        let push = rust.pushed().await;
+        let push = rust.expect_push().await;
         assert_eq!(push.type_name(), "ConfigChangeNotifyRequest");
-        assert_eq!(key_of(&push).0, "a");
+        assert_eq!(pushed_config_key(&push).0, "a");
         assert!(rust.next_push().await.is_none());
         assert!(silent.next_push().await.is_none(), "it listens to nothing");
         assert!(other.next_push().await.is_none());

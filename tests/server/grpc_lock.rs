@@ -4,7 +4,7 @@ use proto::nacos::lock::{LockInstance, LockOperationRequest};
 use serde_json::{Value, json};
 use support::grpc_client as client;
 use support::grpc_node::{Client, Node};
-use support::wait::until;
+use support::wait::wait_until;
 
 fn operation<'a>(
     operation: &'a str,
@@ -27,24 +27,24 @@ fn operation<'a>(
 
 /// Returns `lockResult` of the response, without the fencing token, whose value is not predictable.
 async fn lock_result(client: &mut Client, request: &LockOperationRequest<'_>) -> Value {
-    let mut answer = client.ask(request).await;
+    let mut answer = client.send_request(request).await;
     assert_eq!(answer.type_name, "LockOperationResponse");
     assert_eq!(
         (&answer.body["resultCode"], &answer.body["errorCode"]),
         (&json!(200), &json!(0))
     );
-    let mut told = answer.body["lockResult"].take();
+    let mut reported = answer.body["lockResult"].take();
     assert_eq!(
-        answer.body["result"], told["success"],
+        answer.body["result"], reported["success"],
         "older clients read this one"
     );
-    if let Some(told) = told.as_object_mut() {
-        told.remove("fencingToken");
+    if let Some(reported) = reported.as_object_mut() {
+        reported.remove("fencingToken");
     }
-    told
+    reported
 }
 
-fn held(count: i32) -> Value {
+fn lock_acquired_result(count: i32) -> Value {
     json!({"success": true, "reentrantCount": count, "waitPosition": -1, "waiting": false})
 }
 
@@ -55,13 +55,13 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
     let (a, b) = (Some("uuid:1"), Some("uuid:2"));
     let reentrant = |what, owner, wait| operation(what, "REENTRANT", owner, (-1, wait));
     // A new cluster reaches the feature level for locks shortly after its start.
-    until("there can be locks", async || {
-        one.ask(&reentrant("RELEASE", a, 0)).await.body["resultCode"] == 200
+    wait_until("there can be locks", async || {
+        one.send_request(&reentrant("RELEASE", a, 0)).await.body["resultCode"] == 200
     })
     .await;
     assert_eq!(
         lock_result(&mut one, &reentrant("ACQUIRE", a, 300_000)).await,
-        held(1)
+        lock_acquired_result(1)
     );
     let waits = json!({"success": false, "reentrantCount": 0, "waitPosition": 0, "waiting": true});
     assert_eq!(
@@ -70,35 +70,44 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
     );
     assert_eq!(
         lock_result(&mut one, &reentrant("ACQUIRE", a, 300_000)).await,
-        held(2)
+        lock_acquired_result(2)
     );
-    let renewed = one.ask(&reentrant("RENEW", a, 0)).await;
+    let renewed = one.send_request(&reentrant("RENEW", a, 0)).await;
     assert_eq!(
         renewed.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "result": true})
     );
-    assert_eq!(lock_result(&mut one, &reentrant("RELEASE", a, 0)).await, held(1));
-    assert_eq!(lock_result(&mut one, &reentrant("RELEASE", a, 0)).await, held(0));
-
-    let push = other.pushed().await;
-    assert_eq!(push.type_name(), "LockNotificationRequest");
-    let mut told = client::json(&push);
-    drop(told["requestId"].take());
     assert_eq!(
-        told,
+        lock_result(&mut one, &reentrant("RELEASE", a, 0)).await,
+        lock_acquired_result(1)
+    );
+    assert_eq!(
+        lock_result(&mut one, &reentrant("RELEASE", a, 0)).await,
+        lock_acquired_result(0)
+    );
+
+    let push = other.expect_push().await;
+    assert_eq!(push.type_name(), "LockNotificationRequest");
+    let mut reported = client::json(&push);
+    drop(reported["requestId"].take());
+    assert_eq!(
+        reported,
         json!({"requestId": null, "module": "lock", "headers": {}, "lockKey": "k1", "lockType": "REENTRANT",
             "owner": "uuid:2", "notificationType": "AVAILABLE"})
     );
     assert_eq!(
         lock_result(&mut other, &reentrant("ACQUIRE", b, 300_000)).await,
-        held(1)
+        lock_acquired_result(1)
     );
     let refused = lock_result(&mut one, &reentrant("ACQUIRE", a, -1)).await;
     assert_eq!(
         (&refused["success"], &refused["waiting"]),
         (&json!(false), &json!(false))
     );
-    let wrong = one.ask(&operation("EXPIRE", "REENTRANT", a, (1, 1))).await.body;
+    let wrong = one
+        .send_request(&operation("EXPIRE", "REENTRANT", a, (1, 1)))
+        .await
+        .body;
     assert_eq!(
         (&wrong["resultCode"], &wrong["errorCode"], &wrong["result"]),
         (&json!(500), &json!(0), &json!(false))
@@ -111,28 +120,31 @@ async fn leases_expire_and_plain_locks_end_with_connection() {
     let node = Node::start().await;
     let mut stays = node.client().await;
     let plain = |what, lease| operation(what, "NACOS_LOCK", None, (lease, -1));
-    until("there can be locks", async || {
-        stays.ask(&plain("RELEASE", 0)).await.body["resultCode"] == 200
+    wait_until("there can be locks", async || {
+        stays.send_request(&plain("RELEASE", 0)).await.body["resultCode"] == 200
     })
     .await;
     let mut goes = node.client().await;
     // This lease outlasts the test's timeout, so only closing the connection can release the lock.
     let long_lease = plain("ACQUIRE", 1_800_000);
-    assert_eq!(lock_result(&mut goes, &long_lease).await, held(1));
+    assert_eq!(lock_result(&mut goes, &long_lease).await, lock_acquired_result(1));
     assert_eq!(
         lock_result(&mut stays, &plain("ACQUIRE", -1)).await["success"],
         false
     );
     let mut other_lock = plain("ACQUIRE", -1);
     other_lock.instance.key = "k2".into();
-    assert_eq!(lock_result(&mut stays, &other_lock).await, held(1));
+    assert_eq!(
+        lock_result(&mut stays, &other_lock).await,
+        lock_acquired_result(1)
+    );
     drop(goes);
-    until("the lock is free", async || {
+    wait_until("the lock is free", async || {
         lock_result(&mut stays, &plain("ACQUIRE", 700)).await["success"] != false
     })
     .await;
     let mut next = node.client().await;
-    until("the lease ends", async || {
+    wait_until("the lease ends", async || {
         lock_result(&mut next, &plain("ACQUIRE", -1)).await["success"] != false
     })
     .await;

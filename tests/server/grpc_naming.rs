@@ -3,18 +3,21 @@
 mod requests;
 
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest};
-use requests::{Subscriber as _, at, batch, deregister, list, ports, query, register, stamp, subscribe};
+use requests::{
+    Subscriber as _, batch_register_request, deregister, instance_with_port, list, ports, query, register,
+    service_timestamp, subscribe,
+};
 use serde_json::json;
 use support::grpc_client as client;
 use support::grpc_node::Node;
-use support::wait::until;
+use support::wait::wait_until;
 
 #[tokio::test]
 async fn registered_instance_is_immediately_listed_in_sdk_format() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let registered = client
-        .ask(&InstanceRequest {
+        .send_request(&InstanceRequest {
             request_id: Some("7".into()),
             ..register("shop", 80)
         })
@@ -24,7 +27,7 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
         registered.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "requestId": "7", "type": "registerInstance"})
     );
-    let mut found = client.ask(&query("shop")).await;
+    let mut found = client.send_request(&query("shop")).await;
     assert_eq!(found.type_name, "QueryServiceResponse");
     let stamp = found.body["serviceInfo"]["lastRefTime"].take();
     assert!(stamp.as_i64().is_some_and(|ms| ms > 1_600_000_000_000));
@@ -39,12 +42,12 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
                 "instanceHeartBeatInterval": 5_000, "instanceHeartBeatTimeOut": 15_000,
                 "ipDeleteTimeout": 30_000, "instanceIdGenerator": "simple"}]}})
     );
-    let gone = client.ask(&deregister("shop", 80)).await;
+    let gone = client.send_request(&deregister("shop", 80)).await;
     assert_eq!(
         gone.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "deregisterInstance"})
     );
-    assert_eq!(ports(&client.ask(&query("shop")).await.body), [0; 0]);
+    assert_eq!(ports(&client.send_request(&query("shop")).await.body), [0; 0]);
     node.stop().await;
 }
 
@@ -52,11 +55,11 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
 async fn unknown_service_is_returned_empty() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let found = client.ask(&query("none")).await;
+    let found = client.send_request(&query("none")).await;
     assert_eq!(found.body["errorCode"], json!(0));
     assert_eq!(found.body["serviceInfo"]["hosts"], json!([]));
     assert!(found.body["serviceInfo"]["lastRefTime"].as_i64() > Some(1_600_000_000_000));
-    let gone = client.ask(&deregister("none", 80)).await;
+    let gone = client.send_request(&deregister("none", 80)).await;
     assert_eq!(gone.body["resultCode"], json!(200));
     node.stop().await;
 }
@@ -65,26 +68,30 @@ async fn unknown_service_is_returned_empty() {
 async fn registration_replaces_instances_of_connection_in_service() {
     let node = Node::start().await;
     let (mut client, mut reader) = (node.client().await, node.client().await);
-    client.ask(&register("shop", 80)).await;
-    client.ask(&register("shop", 81)).await;
+    client.send_request(&register("shop", 80)).await;
+    client.send_request(&register("shop", 81)).await;
     assert_eq!(
-        ports(&reader.ask(&query("shop")).await.body),
+        ports(&reader.send_request(&query("shop")).await.body),
         [81],
         "it has moved"
     );
-    let answer = client.ask(&batch("shop", &[82, 83])).await;
+    let answer = client
+        .send_request(&batch_register_request("shop", &[82, 83]))
+        .await;
     assert_eq!(
         answer.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "batchRegisterInstance"})
     );
-    assert_eq!(ports(&reader.ask(&query("shop")).await.body), [82, 83]);
-    client.ask(&batch("shop", &[83, 84])).await;
-    assert_eq!(ports(&reader.ask(&query("shop")).await.body), [83, 84]);
-    client.ask(&register("other", 1)).await;
+    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [82, 83]);
+    client
+        .send_request(&batch_register_request("shop", &[83, 84]))
+        .await;
+    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [83, 84]);
+    client.send_request(&register("other", 1)).await;
     drop(client);
     // When the connection ends, its instances are removed.
-    until("the instances are removed", async || {
-        ports(&reader.ask(&query("shop")).await.body).is_empty()
+    wait_until("the instances are removed", async || {
+        ports(&reader.send_request(&query("shop")).await.body).is_empty()
     })
     .await;
     node.stop().await;
@@ -95,12 +102,12 @@ async fn two_connections_may_register_same_instance() {
     let node = Node::start().await;
     let (mut old, mut new) = (node.client().await, node.client().await);
     let mut reader = node.client().await;
-    old.ask(&register("shop", 80)).await;
-    new.ask(&register("shop", 80)).await;
-    old.ask(&deregister("shop", 80)).await;
-    assert_eq!(ports(&reader.ask(&query("shop")).await.body), [80]);
-    new.ask(&deregister("shop", 80)).await;
-    assert_eq!(ports(&reader.ask(&query("shop")).await.body), [0; 0]);
+    old.send_request(&register("shop", 80)).await;
+    new.send_request(&register("shop", 80)).await;
+    old.send_request(&deregister("shop", 80)).await;
+    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [80]);
+    new.send_request(&deregister("shop", 80)).await;
+    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [0; 0]);
     node.stop().await;
 }
 
@@ -109,28 +116,28 @@ async fn service_names_are_paginated_and_filtered_by_group() {
     let node = Node::start().await;
     let mut client = node.client().await;
     for name in ["c", "a", "d", "b"] {
-        client.ask(&register(name, 80)).await;
+        client.send_request(&register(name, 80)).await;
     }
     client
-        .ask(&InstanceRequest {
+        .send_request(&InstanceRequest {
             group_name: "g2".into(),
             ..register("e", 80)
         })
         .await;
-    let answer = client.ask(&list(2, 3)).await;
+    let answer = client.send_request(&list(2, 3)).await;
     assert_eq!(answer.type_name, "ServiceListResponse");
     assert_eq!(
         answer.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "count": 4, "serviceNames": ["d"]})
     );
-    let all = client.ask(&list(1, 10)).await;
+    let all = client.send_request(&list(1, 10)).await;
     assert_eq!(all.body["serviceNames"], json!(["a", "b", "c", "d"]));
-    let beyond = client.ask(&list(9, 10)).await;
+    let beyond = client.send_request(&list(9, 10)).await;
     assert_eq!(beyond.body["serviceNames"], json!([]));
     assert_eq!(beyond.body["count"], json!(4));
     // Page 0 is treated as the first page, as over HTTP.
-    assert_eq!(client.ask(&list(0, 10)).await.body, all.body);
-    let wrong = client.ask(&list(1, 0)).await;
+    assert_eq!(client.send_request(&list(0, 10)).await.body, all.body);
+    let wrong = client.send_request(&list(1, 0)).await;
     assert_eq!(
         (&wrong.body["errorCode"], &wrong.body["count"]),
         (&json!(400), &json!(0))
@@ -148,12 +155,12 @@ async fn invalid_parameters_are_rejected() {
     wrong.push(InstanceRequest {
         instance: proto::nacos::naming::Instance {
             port: 70_000,
-            ..at(80)
+            ..instance_with_port(80)
         },
         ..register("shop", 80)
     });
     for request in wrong {
-        let answer = client.ask(&request).await;
+        let answer = client.send_request(&request).await;
         assert_eq!(
             (answer.type_name.as_str(), &answer.body["errorCode"]),
             ("InstanceResponse", &json!(400)),
@@ -171,9 +178,9 @@ async fn rejections_use_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let answers = [
-        (client.ask(&query("a b")).await, "QueryServiceResponse"),
+        (client.send_request(&query("a b")).await, "QueryServiceResponse"),
         (
-            client.ask(&subscribe("a b", "c")).await,
+            client.send_request(&subscribe("a b", "c")).await,
             "SubscribeServiceResponse",
         ),
     ];
@@ -201,18 +208,18 @@ async fn rejections_use_typed_response() {
 async fn pushes_use_sdk_format_and_increasing_timestamps() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    let answer = subscriber.ask(&subscribe("shop", "")).await;
+    let answer = subscriber.send_request(&subscribe("shop", "")).await;
     assert_eq!(answer.type_name, "SubscribeServiceResponse");
     assert_eq!(
         (&answer.body["errorCode"], ports(&answer.body)),
         (&json!(0), vec![]),
         "a service that nobody knows yet"
     );
-    let mut last = stamp(&answer.body);
-    publisher.ask(&register("shop", 80)).await;
+    let mut last = service_timestamp(&answer.body);
+    publisher.send_request(&register("shop", 80)).await;
     let mut push = subscriber.next_service_push().await;
     assert!(push["requestId"].take().is_string());
-    assert!(stamp(&push) > last);
+    assert!(service_timestamp(&push) > last);
     last = push["serviceInfo"]["lastRefTime"]
         .take()
         .as_i64()
@@ -229,12 +236,12 @@ async fn pushes_use_sdk_format_and_increasing_timestamps() {
                 "ipDeleteTimeout": 30_000, "instanceIdGenerator": "simple"}]}})
     );
     // Each additional subscription and each push has a new timestamp.
-    let again = subscriber.ask(&subscribe("shop", "")).await;
-    assert!(stamp(&again.body) > last);
-    last = stamp(&again.body);
+    let again = subscriber.send_request(&subscribe("shop", "")).await;
+    assert!(service_timestamp(&again.body) > last);
+    last = service_timestamp(&again.body);
     drop(publisher);
     let push = subscriber.wait_for_ports(&[]).await;
-    assert!(stamp(&push) > last);
+    assert!(service_timestamp(&push) > last);
     node.stop().await;
 }
 
@@ -246,14 +253,14 @@ async fn response_fields_match_client_version() {
         ("Nacos-Java-Client:v2.5.1", "allIPs", "allIps"),
         ("Nacos-Hyperf-Client:v3.0", "allIPs", "allIps"),
     ] {
-        let mut client = node.client_of(sdk, "10.1.2.3").await;
+        let mut client = node.client_with_version(sdk, "10.1.2.3").await;
         let answers = [query("shop"), query("")];
         let mut bodies = vec![
-            client.ask(&subscribe("shop", "")).await.body,
+            client.send_request(&subscribe("shop", "")).await.body,
             client.next_service_push().await,
         ];
         for query in answers {
-            bodies.push(client.ask(&query).await.body);
+            bodies.push(client.send_request(&query).await.body);
         }
         for body in bodies {
             let service = &body["serviceInfo"];
@@ -272,11 +279,11 @@ async fn response_fields_match_client_version() {
 async fn sdks_that_ignore_subscribe_response_get_push() {
     let node = Node::start().await;
     let mut publisher = node.client().await;
-    publisher.ask(&register("shop", 80)).await;
+    publisher.send_request(&register("shop", 80)).await;
     for sdk in ["Nacos-Java-Client:v3.2.1", "Nacos-Rust-Client:0.8.3", "v2.10.0"] {
-        let mut subscriber = node.client_of(sdk, "10.1.2.3").await;
+        let mut subscriber = node.client_with_version(sdk, "10.1.2.3").await;
         for _ in 0..2 {
-            let answer = subscriber.ask(&subscribe("shop", "")).await;
+            let answer = subscriber.send_request(&subscribe("shop", "")).await;
             let push = subscriber.next_service_push().await;
             assert_eq!(ports(&push), ports(&answer.body));
         }
@@ -291,22 +298,24 @@ async fn last_change_of_burst_reaches_every_subscriber() {
     let mut subscribers = Vec::new();
     for _ in 0..10 {
         let mut subscriber = node.client().await;
-        subscriber.ask(&subscribe("shop", "")).await;
+        subscriber.send_request(&subscribe("shop", "")).await;
         subscribers.push(subscriber);
     }
     let burst = async {
         for count in 1..=200 {
             let set: Vec<i32> = (1..=count).collect();
-            publisher.ask(&batch("shop", &set)).await;
+            publisher
+                .send_request(&batch_register_request("shop", &set))
+                .await;
         }
     };
     // The subscribers acknowledge concurrently, as SDKs do. On a slow machine, the server would otherwise close their
     // connections.
     let all: Vec<i64> = (1..=200).collect();
-    let told = subscribers
+    let reported = subscribers
         .iter_mut()
         .map(|subscriber| subscriber.wait_for_ports(&all));
-    tokio::join!(burst, futures_util::future::join_all(told));
+    tokio::join!(burst, futures_util::future::join_all(reported));
     node.stop().await;
 }
 
@@ -314,32 +323,34 @@ async fn last_change_of_burst_reaches_every_subscriber() {
 async fn subscriber_sees_clusters_of_latest_subscription() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    let mut set = batch("shop", &[80, 81]);
+    let mut set = batch_register_request("shop", &[80, 81]);
     set.instances[1].cluster_name = "other".into();
-    publisher.ask(&set).await;
-    let answer = subscriber.ask(&subscribe("shop", "other,more")).await;
+    publisher.send_request(&set).await;
+    let answer = subscriber.send_request(&subscribe("shop", "other,more")).await;
     assert_eq!(ports(&answer.body), [81]);
     set.instances[1].port = 82;
-    publisher.ask(&set).await;
+    publisher.send_request(&set).await;
     let push = subscriber.next_service_push().await;
     assert_eq!(ports(&push), [82]);
     assert_eq!(push["serviceInfo"]["clusters"], json!("other,more"));
-    let answer = subscriber.ask(&subscribe("shop", "")).await;
+    let answer = subscriber.send_request(&subscribe("shop", "")).await;
     assert_eq!(ports(&answer.body), [80, 82]);
     set.instances[0].port = 83;
-    publisher.ask(&set).await;
+    publisher.send_request(&set).await;
     assert_eq!(ports(&subscriber.next_service_push().await), [82, 83]);
     let ended = proto::nacos::naming::SubscribeServiceRequest {
         subscribe: false,
         ..subscribe("shop", "")
     };
-    let answer = subscriber.ask(&ended).await;
+    let answer = subscriber.send_request(&ended).await;
     assert_eq!(ports(&answer.body), [82, 83]);
     assert_eq!(answer.body["errorCode"], json!(0));
-    publisher.ask(&batch("shop", &[84])).await;
+    publisher
+        .send_request(&batch_register_request("shop", &[84]))
+        .await;
     // The next push is about another service.
-    subscriber.ask(&subscribe("other", "")).await;
-    publisher.ask(&register("other", 1)).await;
+    subscriber.send_request(&subscribe("other", "")).await;
+    publisher.send_request(&register("other", 1)).await;
     assert_eq!(
         subscriber.next_service_push().await["serviceInfo"]["name"],
         json!("other")
@@ -351,8 +362,8 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
 async fn stopping_node_pushes_no_empty_service() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    publisher.ask(&register("shop", 80)).await;
-    subscriber.ask(&subscribe("shop", "")).await;
+    publisher.send_request(&register("shop", 80)).await;
+    subscriber.send_request(&subscribe("shop", "")).await;
     let (stopped, pushed) = tokio::join!(node.stop(), subscriber.next_push());
     assert_eq!(stopped, ());
     assert!(pushed.is_none(), "the stream ends, and nothing comes before that");
@@ -362,9 +373,11 @@ async fn stopping_node_pushes_no_empty_service() {
 async fn large_service_is_pushed_completely() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    subscriber.ask(&subscribe("shop", "")).await;
+    subscriber.send_request(&subscribe("shop", "")).await;
     let ports: Vec<i32> = (1..=3_000).collect();
-    publisher.ask(&batch("shop", &ports)).await;
+    publisher
+        .send_request(&batch_register_request("shop", &ports))
+        .await;
     let all: Vec<i64> = (1..=3_000).collect();
     subscriber.wait_for_ports(&all).await;
     node.stop().await;
@@ -378,11 +391,11 @@ async fn persistent_instance_survives_client_disconnect() {
         group_name: "g".into(),
         service_name: "shop".into(),
         kind: kind.into(),
-        instance: at(80),
+        instance: instance_with_port(80),
         ..PersistentInstanceRequest::default()
     };
-    reader.ask(&subscribe("shop", "")).await;
-    let answer = client.ask(&persistent("registerInstance")).await;
+    reader.send_request(&subscribe("shop", "")).await;
+    let answer = client.send_request(&persistent("registerInstance")).await;
     assert_eq!(answer.type_name, "InstanceResponse");
     assert_eq!(
         answer.body,
@@ -390,7 +403,7 @@ async fn persistent_instance_survives_client_disconnect() {
     );
     let push = reader.wait_for_ports(&[80]).await;
     assert_eq!(push["serviceInfo"]["hosts"][0]["ephemeral"], json!(false));
-    let refused = reader.ask(&register("shop", 81)).await;
+    let refused = reader.send_request(&register("shop", 81)).await;
     assert_eq!(
         refused.body["errorCode"],
         json!(400),
@@ -398,8 +411,8 @@ async fn persistent_instance_survives_client_disconnect() {
         refused.body
     );
     drop(client);
-    assert_eq!(ports(&reader.ask(&query("shop")).await.body), [80]);
-    reader.ask(&persistent("deregisterInstance")).await;
+    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [80]);
+    reader.send_request(&persistent("deregisterInstance")).await;
     reader.wait_for_ports(&[]).await;
     node.stop().await;
 }
@@ -409,7 +422,7 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
     let node = Node::start().await;
     let (mut watcher, mut publisher) = (node.client().await, node.client().await);
     for name in ["shop-a", "shop-b", "bank"] {
-        publisher.ask(&register(name, 80)).await;
+        publisher.send_request(&register(name, 80)).await;
     }
     let watch = NamingFuzzyWatchRequest {
         group_key_pattern: "public>>g>>shop*".into(),
@@ -418,14 +431,14 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
         initializing: true,
         ..NamingFuzzyWatchRequest::default()
     };
-    let answer = watcher.ask(&watch).await;
+    let answer = watcher.send_request(&watch).await;
     assert_eq!(answer.type_name, "NamingFuzzyWatchResponse");
     assert_eq!(
         answer.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true})
     );
     let mut told = async |expected: serde_json::Value| {
-        let push = watcher.pushed().await;
+        let push = watcher.expect_push().await;
         let mut body = client::json(&push);
         assert!(body["requestId"].take().is_string());
         assert_eq!(body, expected);
@@ -449,23 +462,25 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
             "syncType": "FUZZY_WATCH_RESOURCE_CHANGED",
             "serviceKey": format!("public@@g@@{name}"), "changedType": kind})
     };
-    publisher.ask(&register("shop-c", 80)).await;
+    publisher.send_request(&register("shop-c", 80)).await;
     let kind = told(changed("shop-c", "ADD_SERVICE")).await;
     assert_eq!(kind, "NamingFuzzyWatchChangeNotifyRequest");
-    publisher.ask(&register("bank-b", 80)).await;
-    publisher.ask(&batch("shop-c", &[80, 81])).await;
-    publisher.ask(&deregister("shop-a", 80)).await;
+    publisher.send_request(&register("bank-b", 80)).await;
+    publisher
+        .send_request(&batch_register_request("shop-c", &[80, 81]))
+        .await;
+    publisher.send_request(&deregister("shop-a", 80)).await;
     told(changed("shop-a", "DELETE_SERVICE")).await;
     let cancel = NamingFuzzyWatchRequest {
         group_key_pattern: "public>>g>>shop*".into(),
         watch_type: "CANCEL_WATCH".into(),
         ..NamingFuzzyWatchRequest::default()
     };
-    assert_eq!(watcher.ask(&cancel).await.body["resultCode"], json!(200));
-    publisher.ask(&register("shop-d", 80)).await;
-    watcher.ask(&subscribe("shop-d", "")).await;
-    publisher.ask(&register("shop-d", 81)).await;
-    assert_eq!(watcher.pushed().await.type_name(), "NotifySubscriberRequest");
+    assert_eq!(watcher.send_request(&cancel).await.body["resultCode"], json!(200));
+    publisher.send_request(&register("shop-d", 80)).await;
+    watcher.send_request(&subscribe("shop-d", "")).await;
+    publisher.send_request(&register("shop-d", 81)).await;
+    assert_eq!(watcher.expect_push().await.type_name(), "NotifySubscriberRequest");
     node.stop().await;
 }
 
@@ -477,9 +492,13 @@ async fn slow_reader_gets_large_list_only_once() {
     let node = Node::start().await;
     let (mut publisher, mut slow) = (node.client().await, node.client().await);
     let all: Vec<i32> = (1..=10_000).collect();
-    publisher.ask(&batch("shop", &all[1..])).await;
-    slow.ask(&subscribe("shop", "")).await;
-    publisher.ask(&batch("shop", &all)).await;
+    publisher
+        .send_request(&batch_register_request("shop", &all[1..]))
+        .await;
+    slow.send_request(&subscribe("shop", "")).await;
+    publisher
+        .send_request(&batch_register_request("shop", &all))
+        .await;
     // The client stays unresponsive for longer than the server waits for an acknowledgement.
     tokio::time::sleep(READ_STALL).await;
     assert_eq!(ports(&slow.next_service_push().await).len(), all.len());

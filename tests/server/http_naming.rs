@@ -9,28 +9,29 @@ use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
-const INSTANCE: &str = "/nacos/v1/ns/instance";
+const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
 
-async fn open() -> TestServer {
+async fn start_server() -> TestServer {
     TestServer::open(&[]).await
 }
 
 async fn send(
-    door: &TestServer,
+    server: &TestServer,
     verb: &str,
     target: &str,
     headers: &str,
 ) -> support::test_server::HttpResponse {
-    door.raw(format!(
-        "{verb} {target} HTTP/1.1\r\nhost: x\r\n{headers}content-length: 0\r\n\r\n"
-    ))
-    .await
+    server
+        .send_raw(format!(
+            "{verb} {target} HTTP/1.1\r\nhost: x\r\n{headers}content-length: 0\r\n\r\n"
+        ))
+        .await
 }
 
-async fn hosts(door: &TestServer, query: &str) -> Vec<Value> {
-    let answer = door.get(&format!("{INSTANCE}/list?{query}")).await;
+async fn hosts(server: &TestServer, query: &str) -> Vec<Value> {
+    let answer = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     let list: Value = serde_json::from_str(&answer.body).expect("JSON");
     list["hosts"].as_array().expect("hosts").clone()
@@ -42,102 +43,116 @@ fn ports(hosts: &[Value]) -> Vec<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn instance_registers_heartbeats_and_deregisters() {
-    let door = open().await;
+    let server = start_server().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
-    let light = format!("{INSTANCE}/beat?{place}");
+    let light = format!("{INSTANCE_PATH}/beat?{place}");
     let unknown = json!({"clientBeatInterval": 5000, "code": 20404, "lightBeatEnabled": true});
-    let beat = send(&door, "PUT", &light, "").await;
+    let beat = send(&server, "PUT", &light, "").await;
     assert_eq!(serde_json::from_str::<Value>(&beat.body).expect("JSON"), unknown);
     let metadata = "metadata=%7B%22v%22%3A%221%22%7D&weight=2.5&clusterName=c1";
-    let registered = door.post(INSTANCE, &format!("{place}&{metadata}")).await;
+    let registered = server.post(INSTANCE_PATH, &format!("{place}&{metadata}")).await;
     assert_eq!((registered.status, registered.body.as_str()), (200, "ok"));
-    let all = hosts(&door, "serviceName=DEFAULT_GROUP@@s").await;
+    let all = hosts(&server, "serviceName=DEFAULT_GROUP@@s").await;
     assert_eq!(all.len(), 1);
     assert_eq!(all[0]["instanceId"], "10.0.0.1#80#c1#DEFAULT_GROUP@@s");
     assert_eq!(
         (&all[0]["weight"], &all[0]["metadata"]["v"]),
         (&json!(2.5), &json!("1"))
     );
-    let beat = send(&door, "PUT", &format!("{light}&clusterName=c1"), "").await;
+    let beat = send(&server, "PUT", &format!("{light}&clusterName=c1"), "").await;
     assert!(beat.body.contains("10200"), "{beat:?}");
-    assert!(hosts(&door, "serviceName=s&clusters=c2").await.is_empty());
-    assert_eq!(hosts(&door, "serviceName=s&clusters=c2,c1").await.len(), 1);
-    assert!(hosts(&door, "serviceName=s&namespaceId=other").await.is_empty());
-    let detail = door.get(&format!("{INSTANCE}?{place}&cluster=c1")).await;
+    assert!(hosts(&server, "serviceName=s&clusters=c2").await.is_empty());
+    assert_eq!(hosts(&server, "serviceName=s&clusters=c2,c1").await.len(), 1);
+    assert!(hosts(&server, "serviceName=s&namespaceId=other").await.is_empty());
+    let detail = server.get(&format!("{INSTANCE_PATH}?{place}&cluster=c1")).await;
     assert_eq!(detail.status, 200);
     assert!(
         detail.body.contains(r#""service":"DEFAULT_GROUP@@s""#),
         "{detail:?}"
     );
-    let gone = send(&door, "DELETE", &format!("{INSTANCE}?{place}&clusterName=c1"), "").await;
+    let gone = send(
+        &server,
+        "DELETE",
+        &format!("{INSTANCE_PATH}?{place}&clusterName=c1"),
+        "",
+    )
+    .await;
     assert_eq!(gone.body, "ok");
-    assert!(hosts(&door, "serviceName=s").await.is_empty());
-    let detail = door.get(&format!("{INSTANCE}?{place}")).await;
+    assert!(hosts(&server, "serviceName=s").await.is_empty());
+    let detail = server.get(&format!("{INSTANCE_PATH}?{place}")).await;
     assert_eq!(detail.status, 404);
-    door.close().await;
+    server.close().await;
 }
 
 /// A heartbeat finds its instance by address, even if it specifies a different cluster than the registration.
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_may_omit_cluster() {
-    let door = open().await;
+    let server = start_server().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let beat = async |query: &str| {
-        let answer = send(&door, "PUT", &format!("{INSTANCE}/beat?{query}"), "").await;
+        let answer = send(&server, "PUT", &format!("{INSTANCE_PATH}/beat?{query}"), "").await;
         let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
         answer["code"].as_u64().expect("a code")
     };
     let full = "serviceName=s&beat=%7B%22ip%22%3A%2210.0.0.1%22%2C%22port%22%3A80%7D";
-    let registered = door.post(INSTANCE, &format!("{place}&clusterName=c1")).await;
+    let registered = server
+        .post(INSTANCE_PATH, &format!("{place}&clusterName=c1"))
+        .await;
     assert_eq!(registered.body, "ok");
     assert_eq!(beat(place).await, 10_200);
     assert_eq!(beat(&format!("{place}&clusterName=c2")).await, 10_200);
     assert_eq!(beat(full).await, 10_200);
-    let all = hosts(&door, "serviceName=s").await;
+    let all = hosts(&server, "serviceName=s").await;
     assert_eq!((all.len(), &all[0]["clusterName"]), (1, &json!("c1")));
-    let gone = send(&door, "DELETE", &format!("{INSTANCE}?{place}"), "").await;
+    let gone = send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
     assert_eq!(gone.body, "ok");
     // A heartbeat that was already in flight.
     assert_eq!(beat(full).await, 10_200);
     assert_eq!(beat(place).await, 20_404);
-    assert!(hosts(&door, "serviceName=s").await.is_empty());
-    door.close().await;
+    assert!(hosts(&server, "serviceName=s").await.is_empty());
+    server.close().await;
 }
 
 /// By default the server does not check the health of instances. So it accepts what an external monitor reports.
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_set_health_of_unchecked_instances() {
-    let door = open().await;
+    let server = start_server().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let form = format!("{place}&ephemeral=false&clusterName=c1");
-    assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
+    assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     for healthy in [false, true] {
-        let told = format!("/nacos/v1/ns/health/instance?{place}&healthy={healthy}");
-        assert_eq!(send(&door, "PUT", &told, "").await.body, "ok");
-        assert_eq!(hosts(&door, "serviceName=s").await[0]["healthy"], json!(healthy));
+        let reported = format!("/nacos/v1/ns/health/instance?{place}&healthy={healthy}");
+        assert_eq!(send(&server, "PUT", &reported, "").await.body, "ok");
+        assert_eq!(
+            hosts(&server, "serviceName=s").await[0]["healthy"],
+            json!(healthy)
+        );
     }
-    door.close().await;
+    server.close().await;
 }
 
 /// A service must exist while all its instances restart, since consoles and scripts query it. It can be deleted when
 /// it has no instances.
 #[tokio::test(flavor = "multi_thread")]
 async fn service_outlives_last_instance_and_can_be_deleted() {
-    const SERVICE: &str = "/nacos/v1/ns/service";
-    let door = open().await;
+    const SERVICE_PATH: &str = "/nacos/v1/ns/service";
+    let server = start_server().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
-    assert_eq!(door.post(INSTANCE, place).await.body, "ok");
-    send(&door, "DELETE", &format!("{INSTANCE}?{place}"), "").await;
-    let list = format!("{SERVICE}/list?pageNo=1&pageSize=10");
-    assert_eq!(door.get(&list).await.body, r#"{"count":1,"doms":["s"]}"#);
-    assert_eq!(door.get(&format!("{SERVICE}?serviceName=s")).await.status, 200);
-    let delete = format!("{SERVICE}?serviceName=s");
-    assert_eq!(send(&door, "DELETE", &delete, "").await.body, "ok");
-    assert_eq!(door.get(&list).await.body, r#"{"count":0,"doms":[]}"#);
-    assert_eq!(send(&door, "DELETE", &delete, "").await.status, 400);
+    assert_eq!(server.post(INSTANCE_PATH, place).await.body, "ok");
+    send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
+    let list = format!("{SERVICE_PATH}/list?pageNo=1&pageSize=10");
+    assert_eq!(server.get(&list).await.body, r#"{"count":1,"doms":["s"]}"#);
+    assert_eq!(
+        server.get(&format!("{SERVICE_PATH}?serviceName=s")).await.status,
+        200
+    );
+    let delete = format!("{SERVICE_PATH}?serviceName=s");
+    assert_eq!(send(&server, "DELETE", &delete, "").await.body, "ok");
+    assert_eq!(server.get(&list).await.body, r#"{"count":0,"doms":[]}"#);
+    assert_eq!(send(&server, "DELETE", &delete, "").await.status, 400);
     let other_kind = format!("{place}&ephemeral=false");
-    assert_eq!(door.post(INSTANCE, &other_kind).await.body, "ok");
-    door.close().await;
+    assert_eq!(server.post(INSTANCE_PATH, &other_kind).await.body, "ok");
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,35 +161,42 @@ async fn metadata_length_limit_is_configurable() {
         (&[][..], 1_024),
         (&[("RNACOS_NAMING_METADATA_MAX", "5000")], 5_000),
     ] {
-        let door = TestServer::open(settings).await;
+        let server = TestServer::open(settings).await;
         for (letters, status) in [(longest - 1, 200), (longest, 400)] {
             let form = format!("serviceName=s&ip=a&port=1&metadata=k%3D{}", "v".repeat(letters));
-            assert_eq!(door.post(INSTANCE, &form).await.status, status, "{letters}");
+            assert_eq!(
+                server.post(INSTANCE_PATH, &form).await.status,
+                status,
+                "{letters}"
+            );
         }
-        door.close().await;
+        server.close().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeat_registers_unknown_instance() {
-    let door = open().await;
+    let server = start_server().await;
     for port in [80, 81] {
         let beat = format!("%7B%22ip%22%3A%22a%22%2C%22port%22%3A{port}%2C%22cluster%22%3A%22c%22%7D");
-        let target = format!("{INSTANCE}/beat?serviceName=g@@s&beat={beat}");
-        let answer = send(&door, "PUT", &target, "").await;
+        let target = format!("{INSTANCE_PATH}/beat?serviceName=g@@s&beat={beat}");
+        let answer = send(&server, "PUT", &target, "").await;
         assert!(answer.body.contains("10200"), "{answer:?}");
     }
-    assert_eq!(ports(&hosts(&door, "serviceName=s&groupName=g").await), [80, 81]);
-    let statuses = door
-        .get(&format!("{INSTANCE}/statuses?key=public%23%23g@@s"))
+    assert_eq!(
+        ports(&hosts(&server, "serviceName=s&groupName=g").await),
+        [80, 81]
+    );
+    let statuses = server
+        .get(&format!("{INSTANCE_PATH}/statuses?key=public%23%23g@@s"))
         .await;
     assert_eq!(statuses.body, r#"{"ips":["a:80_true","a:81_true"]}"#);
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disabled_instances_are_hidden_from_clients() {
-    let door = open().await;
+    let server = start_server().await;
     for form in [
         "port=1&enabled=false",
         "port=2&enable=false",
@@ -182,19 +204,22 @@ async fn disabled_instances_are_hidden_from_clients() {
         "port=4",
     ] {
         let form = format!("serviceName=s&ip=a&{form}");
-        assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
+        assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     }
-    assert_eq!(ports(&hosts(&door, "serviceName=s").await), [3, 4]);
-    assert_eq!(ports(&hosts(&door, "serviceName=s&healthyOnly=true").await), [4]);
-    door.close().await;
+    assert_eq!(ports(&hosts(&server, "serviceName=s").await), [3, 4]);
+    assert_eq!(
+        ports(&hosts(&server, "serviceName=s&healthyOnly=true").await),
+        [4]
+    );
+    server.close().await;
 }
 
 /// An address has only one instance in a service. Its kind is that of the service: ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
 async fn deregistration_may_omit_cluster_and_kind() {
-    let door = open().await;
+    let server = start_server().await;
     let clusters = async |service: &str| {
-        let hosts = hosts(&door, &format!("serviceName={service}")).await;
+        let hosts = hosts(&server, &format!("serviceName={service}")).await;
         let names = hosts.iter().map(|host| host["clusterName"].as_str());
         names
             .map(|name| name.expect("a name").to_owned())
@@ -204,12 +229,12 @@ async fn deregistration_may_omit_cluster_and_kind() {
         let place = format!("serviceName={service}&ip=10.0.0.1&port=80");
         for cluster in ["c1", "DEFAULT", "c2"] {
             let form = format!("{place}&clusterName={cluster}{kind}");
-            assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
+            assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
             assert_eq!(clusters(service).await, [cluster]);
         }
         let delete = async |query: &str| {
-            let target = format!("{INSTANCE}?{place}{query}");
-            let gone = send(&door, "DELETE", &target, "").await;
+            let target = format!("{INSTANCE_PATH}?{place}{query}");
+            let gone = send(&server, "DELETE", &target, "").await;
             assert_eq!((gone.status, gone.body.as_str()), (200, "ok"));
             clusters(service).await
         };
@@ -221,20 +246,23 @@ async fn deregistration_may_omit_cluster_and_kind() {
         );
         assert!(delete("&clusterName=c1").await.is_empty(), "the address counts");
         let form = format!("{place}&clusterName=c2{kind}");
-        assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
+        assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
         assert!(delete("&clusterName=").await.is_empty());
-        assert_eq!(door.post(INSTANCE, &format!("{place}{kind}")).await.body, "ok");
+        assert_eq!(
+            server.post(INSTANCE_PATH, &format!("{place}{kind}")).await.body,
+            "ok"
+        );
         let v2 = format!("/nacos/v2/ns/instance?{place}&ephemeral=");
-        assert!(send(&door, "DELETE", &v2, "").await.body.contains("\"code\":0"));
+        assert!(send(&server, "DELETE", &v2, "").await.body.contains("\"code\":0"));
         assert!(clusters(service).await.is_empty());
     }
-    door.close().await;
+    server.close().await;
 }
 
-const JAVA: &str = "user-agent: Nacos-Java-Client:v1.4.2\r\n";
+const JAVA_SDK_USER_AGENT: &str = "user-agent: Nacos-Java-Client:v1.4.2\r\n";
 
 /// The next datagram, decoded like in the SDK, and its sender.
-async fn datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
+async fn receive_datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
     let mut buffer = vec![0; 65_536];
     let received = tokio::time::timeout(Duration::from_secs(60), socket.recv_from(&mut buffer));
     let (length, from) = received.await.expect("a datagram").expect("a socket");
@@ -256,31 +284,37 @@ async fn datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
 /// be subscribed get none.
 #[tokio::test(flavor = "multi_thread")]
 async fn v1_sdks_are_notified_over_udp() {
-    let door = open().await;
+    let server = start_server().await;
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
     let port = socket.local_addr().expect("an address").port();
-    let list = |rest: &str| format!("{INSTANCE}/list?serviceName=s&udpPort={port}&app=shop{rest}");
+    let list = |rest: &str| format!("{INSTANCE_PATH}/list?serviceName=s&udpPort={port}&app=shop{rest}");
     let subscribers = "/nacos/v1/ns/service/subscribers?serviceName=s";
     for (target, agent) in [
-        (list("&clientIP=10.1.1.1"), JAVA),
+        (list("&clientIP=10.1.1.1"), JAVA_SDK_USER_AGENT),
         (list(""), "user-agent: curl/8\r\n"),
-        (list("&clientIP=127.0.0.1").replace("udpPort", "x"), JAVA),
+        (
+            list("&clientIP=127.0.0.1").replace("udpPort", "x"),
+            JAVA_SDK_USER_AGENT,
+        ),
     ] {
-        assert_eq!(send(&door, "GET", &target, agent).await.status, 200);
-        let told = door.get(subscribers).await.body;
-        assert_eq!(told, r#"{"count":0,"subscribers":[]}"#, "{target}");
+        assert_eq!(send(&server, "GET", &target, agent).await.status, 200);
+        let reported = server.get(subscribers).await.body;
+        assert_eq!(reported, r#"{"count":0,"subscribers":[]}"#, "{target}");
     }
-    let listed = send(&door, "GET", &list("&clientIP=127.0.0.1"), JAVA).await;
+    let listed = send(&server, "GET", &list("&clientIP=127.0.0.1"), JAVA_SDK_USER_AGENT).await;
     let first: Value = serde_json::from_str(&listed.body).expect("JSON");
     assert_eq!(first["hosts"], json!([]));
-    let told: Value = serde_json::from_str(&door.get(subscribers).await.body).expect("JSON");
-    assert_eq!(told["count"], 1);
-    assert_eq!(told["subscribers"][0]["addrStr"], format!("127.0.0.1:{port}"));
-    assert_eq!(told["subscribers"][0]["agent"], "Nacos-Java-Client:v1.4.2");
-    assert_eq!(told["subscribers"][0]["app"], "shop");
+    let reported: Value = serde_json::from_str(&server.get(subscribers).await.body).expect("JSON");
+    assert_eq!(reported["count"], 1);
+    assert_eq!(reported["subscribers"][0]["addrStr"], format!("127.0.0.1:{port}"));
+    assert_eq!(reported["subscribers"][0]["agent"], "Nacos-Java-Client:v1.4.2");
+    assert_eq!(reported["subscribers"][0]["app"], "shop");
 
-    assert_eq!(door.post(INSTANCE, "serviceName=s&ip=a&port=1").await.body, "ok");
-    let (outer, inner, from) = datagram(&socket).await;
+    assert_eq!(
+        server.post(INSTANCE_PATH, "serviceName=s&ip=a&port=1").await.body,
+        "ok"
+    );
+    let (outer, inner, from) = receive_datagram(&socket).await;
     assert_eq!(inner["name"], "DEFAULT_GROUP@@s");
     assert_eq!(ports(inner["hosts"].as_array().expect("hosts")), [1]);
     assert!(inner["lastRefTime"].as_u64() > first["lastRefTime"].as_u64());
@@ -290,19 +324,19 @@ async fn v1_sdks_are_notified_over_udp() {
         .await
         .expect("sent");
     let state = "/nacos/v1/ns/operator/push/state?detail=true";
-    until("the push counts as a success", async || {
-        door.get(state).await.body.contains(r#""succeed":1"#)
+    wait_until("the push counts as a success", async || {
+        server.get(state).await.body.contains(r#""succeed":1"#)
     })
     .await;
     for other in 2..8 {
         let form = format!("serviceName=s&ip=a&port={other}");
-        assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
+        assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     }
     let mut last = inner["lastRefTime"].as_u64();
     loop {
         // The subscription is renewed like in the SDK, so the test also works on slow machines.
-        send(&door, "GET", &list("&clientIP=127.0.0.1"), JAVA).await;
-        let (_, inner, _) = datagram(&socket).await;
+        send(&server, "GET", &list("&clientIP=127.0.0.1"), JAVA_SDK_USER_AGENT).await;
+        let (_, inner, _) = receive_datagram(&socket).await;
         assert!(
             inner["lastRefTime"].as_u64() >= last,
             "what is pushed never grows older"
@@ -312,21 +346,31 @@ async fn v1_sdks_are_notified_over_udp() {
             break;
         }
     }
-    door.close().await;
+    server.close().await;
 }
 
 /// Operator switches take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_take_effect() {
-    let door = open().await;
+    let server = start_server().await;
     let switches = "/nacos/v1/ns/operator/switches";
     let set = |entry: &str, value: &str| format!("{switches}?entry={entry}&value={value}");
     let turn = async |entry: &str, value: &str| {
-        let answer = send(&door, "PUT", &set(entry, value), "").await;
+        let answer = send(&server, "PUT", &set(entry, value), "").await;
         assert_eq!(answer.body, "ok", "{entry} {value}");
     };
-    let read = async || door.get(&format!("{INSTANCE}/list?serviceName=s")).await.status;
-    let write = async || door.post(INSTANCE, "serviceName=s&ip=a&port=1").await.status;
+    let read = async || {
+        server
+            .get(&format!("{INSTANCE_PATH}/list?serviceName=s"))
+            .await
+            .status
+    };
+    let write = async || {
+        server
+            .post(INSTANCE_PATH, "serviceName=s&ip=a&port=1")
+            .await
+            .status
+    };
     for (status, reads, writes) in [
         ("DOWN", 503, 503),
         ("READ_ONLY", 200, 503),
@@ -342,9 +386,9 @@ async fn switches_take_effect() {
     turn("clientBeatInterval", "7000").await;
     turn("lightBeatEnabled", "false").await;
     let beat = send(
-        &door,
+        &server,
         "PUT",
-        &format!("{INSTANCE}/beat?serviceName=s&ip=a&port=1"),
+        &format!("{INSTANCE_PATH}/beat?serviceName=s&ip=a&port=1"),
         "",
     )
     .await;
@@ -353,53 +397,55 @@ async fn switches_take_effect() {
         r#"{"clientBeatInterval":7000,"code":10200,"lightBeatEnabled":false}"#
     );
     turn("defaultInstanceEphemeral", "false").await;
-    let answer = door.post(INSTANCE, "serviceName=p&ip=a&port=1").await;
+    let answer = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
     assert_eq!(answer.body, "ok");
-    assert_eq!(hosts(&door, "serviceName=p").await[0]["ephemeral"], false);
-    door.close().await;
+    assert_eq!(hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_lists_same_instances_after_restart() {
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
-    let door = TestServer::open_in(Arc::clone(&folder), &[]).await;
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
     for ip in ["10.0.0.1", "10.0.0.2"] {
-        let registered = door
-            .post(INSTANCE, &format!("serviceName=s&ip={ip}&port=80"))
+        let registered = server
+            .post(INSTANCE_PATH, &format!("serviceName=s&ip={ip}&port=80"))
             .await;
         assert_eq!(registered.status, 200);
     }
-    let file = folder.path().join("instances");
-    until("the instances are stored", async || {
+    let file = dir.path().join("instances");
+    wait_until("the instances are stored", async || {
         std::fs::read(&file).is_ok_and(|bytes| bytes.windows(8).any(|found| found == b"10.0.0.2"))
     })
     .await;
-    door.close().await;
-    let door = TestServer::open_in(folder, &[]).await;
-    let list = format!("{INSTANCE}/list?serviceName=s");
-    until("the service is listed", async || {
-        door.get(&list).await.status != 503
+    server.close().await;
+    let server = TestServer::start_in_directory(dir, &[]).await;
+    let list = format!("{INSTANCE_PATH}/list?serviceName=s");
+    wait_until("the service is listed", async || {
+        server.get(&list).await.status != 503
     })
     .await;
-    assert_eq!(ports(&hosts(&door, "serviceName=s").await), [80, 80]);
-    let unknown = door.get(&format!("{INSTANCE}/list?serviceName=unknown")).await;
+    assert_eq!(ports(&hosts(&server, "serviceName=s").await), [80, 80]);
+    let unknown = server
+        .get(&format!("{INSTANCE_PATH}/list?serviceName=unknown"))
+        .await;
     assert_eq!(unknown.status, 503, "an empty list is not told as truth yet");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publishers_and_subscribers_are_listed_by_client() {
-    let door = open().await;
+    let server = start_server().await;
     let clients = "/nacos/v2/ns/client";
     for form in [
         "serviceName=s&ip=10.0.0.1&port=80",
         "serviceName=t&ip=10.0.0.1&port=80&clusterName=c",
         "serviceName=p&ip=10.0.0.2&port=81&ephemeral=false",
     ] {
-        assert_eq!(door.post(INSTANCE, form).await.body, "ok", "{form}");
+        assert_eq!(server.post(INSTANCE_PATH, form).await.body, "ok", "{form}");
     }
     let data = async |target: String| {
-        let answer = door.get(&format!("{clients}{target}")).await;
+        let answer = server.get(&format!("{clients}{target}")).await;
         assert_eq!(answer.status, 200, "{answer:?}");
         let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
         body["data"].take()
@@ -422,21 +468,21 @@ async fn publishers_and_subscribers_are_listed_by_client() {
     let publishers = data("/service/publisher/list?serviceName=t&ip=10.0.0.1&port=80".to_owned()).await;
     let publisher = json!({"ip": "10.0.0.1", "port": 80, "cluster": "c", "clientId": "10.0.0.1:80#true"});
     assert_eq!(publishers, json!([publisher]));
-    door.close().await;
+    server.close().await;
 }
 
 /// If an instance requests a generated ID, it gets a number that is stable across responses and re-registrations.
 /// Otherwise the ID contains its address.
 #[tokio::test(flavor = "multi_thread")]
 async fn instance_ids_use_requested_generator() {
-    let door = open().await;
+    let server = start_server().await;
     let snowflake = "&metadata=preserved.instance.id.generator=snowflake";
     let id = async |form: String| {
-        assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
-        let listed = hosts(&door, "serviceName=s").await[0]["instanceId"].clone();
+        assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
+        let listed = hosts(&server, "serviceName=s").await[0]["instanceId"].clone();
         let place = "serviceName=s&ip=10.0.0.1&port=80";
         let detail: Value =
-            serde_json::from_str(&door.get(&format!("{INSTANCE}?{place}")).await.body).expect("JSON");
+            serde_json::from_str(&server.get(&format!("{INSTANCE_PATH}?{place}")).await.body).expect("JSON");
         assert_eq!(detail["instanceId"], listed);
         listed.as_str().expect("a text").to_owned()
     };
@@ -448,18 +494,18 @@ async fn instance_ids_use_requested_generator() {
     assert!(number.parse::<i64>().is_ok_and(|number| number > 0), "{first}");
     assert_eq!(rest, "DEFAULT#DEFAULT_GROUP@@s");
     assert_eq!(id(format!("{place}{snowflake},v=2")).await, first);
-    door.close().await;
+    server.close().await;
 }
 
 /// A request that specifies the wrong kind of instance (ephemeral or persistent) changes nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn ephemeral_and_persistent_instances_are_not_confused() {
-    let door = open().await;
+    let server = start_server().await;
     for form in [
         "serviceName=e&ip=a&port=1",
         "serviceName=p&ip=a&port=1&ephemeral=false",
     ] {
-        assert_eq!(door.post(INSTANCE, form).await.body, "ok", "{form}");
+        assert_eq!(server.post(INSTANCE_PATH, form).await.body, "ok", "{form}");
     }
     for (target, status) in [
         ("?serviceName=e&ip=a&port=1&weight=5&ephemeral=false", 400),
@@ -469,21 +515,21 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
         ("/beat?serviceName=p&ip=a&port=1&ephemeral=false", 200),
         ("?serviceName=e&ip=a&port=1&weight=6&ephemeral=true", 200),
     ] {
-        let answer = send(&door, "PUT", &format!("{INSTANCE}{target}"), "").await;
+        let answer = send(&server, "PUT", &format!("{INSTANCE_PATH}{target}"), "").await;
         assert_eq!(answer.status, status, "{target}: {answer:?}");
         assert!(
             !answer.body.contains("20404"),
             "a client would register: {answer:?}"
         );
     }
-    assert_eq!(hosts(&door, "serviceName=e").await[0]["weight"], 6.0);
-    assert_eq!(hosts(&door, "serviceName=p").await[0]["weight"], 1.0);
-    let empty = door.post(INSTANCE, "serviceName=g@@&ip=a&port=1").await;
+    assert_eq!(hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
+    assert_eq!(hosts(&server, "serviceName=p").await[0]["weight"], 1.0);
+    let empty = server.post(INSTANCE_PATH, "serviceName=g@@&ip=a&port=1").await;
     assert_eq!(empty.status, 400, "{empty:?}");
     // Numbers may be given as strings.
     let chosen = r#"[{"ip":"a","port":"1"}]"#;
-    let batch = format!("{INSTANCE}/metadata/batch?serviceName=e&metadata=k=v&instances={chosen}");
-    let answer = send(&door, "PUT", &batch.replace('"', "%22"), "").await;
+    let batch = format!("{INSTANCE_PATH}/metadata/batch?serviceName=e&metadata=k=v&instances={chosen}");
+    let answer = send(&server, "PUT", &batch.replace('"', "%22"), "").await;
     assert_eq!(answer.body, r#"{"updated":["a:1:unknown:DEFAULT:ephemeral"]}"#);
-    door.close().await;
+    server.close().await;
 }

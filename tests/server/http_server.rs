@@ -7,20 +7,21 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::test_server::{TestServer, read_response};
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 
-const CONFIGS: &str = "/nacos/v1/cs/configs";
+const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn basic_config_requests_succeed() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     assert_eq!(
-        door.post(CONFIGS, "dataId=t001&group=foo&content=contentTest")
+        server
+            .post(CONFIGS_PATH, "dataId=t001&group=foo&content=contentTest")
             .await
             .body,
         "true"
     );
-    let read = door.get("/nacos/v1/cs/configs?dataId=t001&group=foo").await;
+    let read = server.get("/nacos/v1/cs/configs?dataId=t001&group=foo").await;
     assert_eq!((read.status, read.body.as_str()), (200, "contentTest"));
     assert_eq!(
         read.header("content-md5"),
@@ -28,37 +29,40 @@ async fn basic_config_requests_succeed() {
     );
     assert_eq!(read.header("config-type"), Some("text"));
     assert_eq!(
-        door.get("/v1/cs/configs/?dataId=t001&group=foo").await.body,
+        server.get("/v1/cs/configs/?dataId=t001&group=foo").await.body,
         "contentTest"
     );
     assert_eq!(
-        door.get("/nacos/v1/cs/configs?dataId=t001&group=foo&consistency=linearizable")
+        server
+            .get("/nacos/v1/cs/configs?dataId=t001&group=foo&consistency=linearizable")
             .await
             .body,
         "contentTest"
     );
     assert_eq!(
-        door.get("/nacos/v1/cs/configs?dataId=t001&group=foo&consistency=local")
+        server
+            .get("/nacos/v1/cs/configs?dataId=t001&group=foo&consistency=local")
             .await
             .body,
         "contentTest"
     );
     assert_eq!(
-        door.get("/nacos/v1/cs/configs?dataId=t001&group=foo&consistency=maybe")
+        server
+            .get("/nacos/v1/cs/configs?dataId=t001&group=foo&consistency=maybe")
             .await
             .status,
         400
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_login_succeeds_while_no_users_exist() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     for path in ["/v1/auth/login", "/v1/auth/users/login", "/v3/auth/user/login"] {
         // The Java SDK sends the user name in the query and the password in the body.
         let path = format!("/nacos{path}?username=dev");
-        let welcome = door.post(&path, "password=secret").await;
+        let welcome = server.post(&path, "password=secret").await;
         assert_eq!(welcome.status, 200, "{}", welcome.body);
         assert_eq!(welcome.header("authorization"), Some("Bearer AUTH_DISABLED"));
         assert_eq!(
@@ -66,68 +70,72 @@ async fn any_login_succeeds_while_no_users_exist() {
             r#"{"accessToken":"AUTH_DISABLED","globalAdmin":false,"tokenTtl":600,"username":"dev"}"#
         );
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let line = |method: &str, length: usize| {
         let content = "x".repeat(length);
         format!(
-            "{method} {CONFIGS}?dataId=long&group=g&content={content} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+            "{method} {CONFIGS_PATH}?dataId=long&group=g&content={content} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         )
     };
-    let mut socket = TcpStream::connect(door.address()).await.unwrap();
+    let mut socket = TcpStream::connect(server.address()).await.unwrap();
     // This is sent twice on one connection, with an ordinary request in between. The server must recognise the
     // beginning of each request.
     for length in [900_000, 100_000] {
         socket.write_all(line("POST", length).as_bytes()).await.unwrap();
         let answer = read_response(&mut socket).await;
         assert_eq!((answer.status, answer.body.as_str()), (200, "true"));
-        let get = format!("GET {CONFIGS}?dataId=long&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
+        let get = format!("GET {CONFIGS_PATH}?dataId=long&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
         socket.write_all(get.as_bytes()).await.unwrap();
         assert_eq!(read_response(&mut socket).await.body.len(), length);
     }
-    assert_eq!(door.raw(line("POST", 1_100_000)).await.status, 414);
-    assert_eq!(door.raw(line("GET", 70_000)).await.status, 414);
+    assert_eq!(server.send_raw(line("POST", 1_100_000)).await.status, 414);
+    assert_eq!(server.send_raw(line("GET", 70_000)).await.status, 414);
     assert_eq!(
-        door.get(&format!("{CONFIGS}?dataId=long&group=g"))
+        server
+            .get(&format!("{CONFIGS_PATH}?dataId=long&group=g"))
             .await
             .body
             .len(),
         100_000,
         "nothing changed"
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn exceeded_limits_are_reported_and_change_nothing() {
-    let door = TestServer::open(&[("RNACOS_CONFIG_MAX_CONTENT", "1000")]).await;
+    let server = TestServer::open(&[("RNACOS_CONFIG_MAX_CONTENT", "1000")]).await;
     let headers = (0..101).map(|n| format!("x-{n}: 1\r\n")).collect::<String>();
     assert_eq!(
-        door.raw(format!("GET /health HTTP/1.1\r\nhost: x\r\n{headers}\r\n"))
+        server
+            .send_raw(format!("GET /health HTTP/1.1\r\nhost: x\r\n{headers}\r\n"))
             .await
             .status,
         431
     );
     let large = "y".repeat(17 << 10);
     assert_eq!(
-        door.raw(format!("GET /health HTTP/1.1\r\nhost: x\r\nx: {large}\r\n\r\n"))
+        server
+            .send_raw(format!("GET /health HTTP/1.1\r\nhost: x\r\nx: {large}\r\n\r\n"))
             .await
             .status,
         431
     );
-    let announced = format!("POST {CONFIGS} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
-    let refused = door.raw(announced).await;
+    let announced =
+        format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 33554433\r\n\r\ndataId=");
+    let refused = server.send_raw(announced).await;
     assert_eq!(
         (refused.status, refused.header("connection")),
         (413, Some("close"))
     );
     let content = "z".repeat(1_001);
-    let refused = door
-        .post(CONFIGS, &format!("dataId=a&group=g&content={content}"))
+    let refused = server
+        .post(CONFIGS_PATH, &format!("dataId=a&group=g&content={content}"))
         .await;
     assert_eq!(
         (refused.status, refused.body.as_str()),
@@ -138,87 +146,100 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
         "dataId=a&group=g&content=%ff%fe",
         "dataId=a&group=g&content=%",
     ] {
-        assert_eq!(door.post(CONFIGS, broken).await.status, 400, "{broken}");
+        assert_eq!(server.post(CONFIGS_PATH, broken).await.status, 400, "{broken}");
     }
-    assert_eq!(door.get(&format!("{CONFIGS}?dataId=a&group=g")).await.status, 404);
-    door.close().await;
+    assert_eq!(
+        server
+            .get(&format!("{CONFIGS_PATH}?dataId=a&group=g"))
+            .await
+            .status,
+        404
+    );
+    server.close().await;
 }
 
 /// Dubbo publishes its mapping of interfaces to applications in this way. `casMd5: 0` means that no mapping exists
 /// yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn cas_md5_of_absent_content_writes_once() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let publish = |content: &str, md5: &str| {
         let form = format!("dataId=org.example.Api&group=mapping&content={content}");
         format!(
-            "POST {CONFIGS} HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-www-form-urlencoded\r\n\
+            "POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-www-form-urlencoded\r\n\
              casMd5: {md5}\r\ncontent-length: {}\r\n\r\n{form}",
             form.len()
         )
     };
-    let first = door.raw(publish("app-1", "0")).await;
+    let first = server.send_raw(publish("app-1", "0")).await;
     assert_eq!((first.status, first.body.as_str()), (200, "true"));
-    let second = door.raw(publish("app-2", "0")).await;
+    let second = server.send_raw(publish("app-2", "0")).await;
     assert_eq!(second.status, 500, "{}", second.body);
     assert!(second.body.contains("Cas publish fail"), "{}", second.body);
-    let read = door
-        .get(&format!("{CONFIGS}?dataId=org.example.Api&group=mapping"))
+    let read = server
+        .get(&format!("{CONFIGS_PATH}?dataId=org.example.Api&group=mapping"))
         .await;
     assert_eq!(read.body, "app-1");
-    door.close().await;
+    server.close().await;
 }
 
 /// The format of `curl -F`, PowerShell's `-Form` and Postman's "form-data".
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_accepts_multipart_forms() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let send = async |method: &str, path: &str, fields: &[(&str, &str)]| {
         let part = |(name, value): &(&str, &str)| {
             format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
         };
         let body = fields.iter().map(part).collect::<String>() + "--b--\r\n";
-        door.raw(format!(
-            "{method} {path} HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=b\r\n\
+        server
+            .send_raw(format!(
+                "{method} {path} HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=b\r\n\
              content-length: {}\r\n\r\n{body}",
-            body.len()
-        ))
-        .await
+                body.len()
+            ))
+            .await
     };
     let content = "url: a=1&b=%20+\r\n名: 值\r\n";
     let published = send(
         "POST",
-        CONFIGS,
+        CONFIGS_PATH,
         &[("dataId", "a"), ("group", "g"), ("content", content)],
     )
     .await;
     assert_eq!((published.status, published.body.as_str()), (200, "true"));
     assert_eq!(
-        door.get(&format!("{CONFIGS}?dataId=a&group=g")).await.body,
+        server.get(&format!("{CONFIGS_PATH}?dataId=a&group=g")).await.body,
         content
     );
     let instance = [("serviceName", "s"), ("ip", "10.0.0.1"), ("port", "80")];
     let registered = send("POST", "/nacos/v2/ns/instance", &instance).await;
     assert_eq!(registered.status, 200, "{}", registered.body);
-    let removed = send("DELETE", CONFIGS, &[("dataId", "a"), ("group", "g")]).await;
+    let removed = send("DELETE", CONFIGS_PATH, &[("dataId", "a"), ("group", "g")]).await;
     assert_eq!((removed.status, removed.body.as_str()), (200, "true"));
-    assert_eq!(door.get(&format!("{CONFIGS}?dataId=a&group=g")).await.status, 404);
-    door.close().await;
+    assert_eq!(
+        server
+            .get(&format!("{CONFIGS_PATH}?dataId=a&group=g"))
+            .await
+            .status,
+        404
+    );
+    server.close().await;
 }
 
 /// These requests are rejected before a handler is called.
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_requests_are_rejected_with_message() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     for (request, status, word) in [
         (
-            format!("GET {CONFIGS}?dataId=\"a\" HTTP/1.1\r\nhost: x\r\n\r\n"),
+            format!("GET {CONFIGS_PATH}?dataId=\"a\" HTTP/1.1\r\nhost: x\r\n\r\n"),
             400,
             "%22",
         ),
         ("nonsense\r\n\r\n".to_owned(), 400, "malformed HTTP request"),
         (
-            format!("GET {CONFIGS} HTTP/1.1\r\nhost x\r\n\r\n"),
+            format!("GET {CONFIGS_PATH} HTTP/1.1\r\nhost x\r\n\r\n"),
             400,
             "malformed HTTP request",
         ),
@@ -233,7 +254,7 @@ async fn malformed_requests_are_rejected_with_message() {
             "headers",
         ),
     ] {
-        let answer = door.raw(&request).await;
+        let answer = server.send_raw(&request).await;
         assert_eq!(answer.status, status, "{}", answer.head);
         assert!(answer.body.contains(word), "{status}: {:?}", answer.body);
         assert_eq!(answer.header("connection"), Some("close"));
@@ -242,22 +263,23 @@ async fn malformed_requests_are_rejected_with_message() {
     let content = "HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
     let encoded = content.replace(' ', "%20").replace("\r\n", "%0D%0A");
     assert_eq!(
-        door.post(CONFIGS, &format!("dataId=a&group=g&content={encoded}"))
+        server
+            .post(CONFIGS_PATH, &format!("dataId=a&group=g&content={encoded}"))
             .await
             .status,
         200
     );
     assert_eq!(
-        door.get(&format!("{CONFIGS}?dataId=a&group=g")).await.body,
+        server.get(&format!("{CONFIGS_PATH}?dataId=a&group=g")).await.body,
         content
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_paths_and_methods_are_reported() {
-    let door = TestServer::open(&[]).await;
-    let nothing = door.get("/nacos/v1/nosuch").await;
+    let server = TestServer::open(&[]).await;
+    let nothing = server.get("/nacos/v1/nosuch").await;
     assert_eq!(
         (nothing.status, nothing.header("content-type")),
         (404, Some("application/json"))
@@ -267,7 +289,7 @@ async fn unknown_paths_and_methods_are_reported() {
         "{}",
         nothing.body
     );
-    let ai = door.get("/nacos/v3/client/ai/agents").await;
+    let ai = server.get("/nacos/v3/client/ai/agents").await;
     assert_eq!(
         (ai.status, ai.body.as_str()),
         (
@@ -275,34 +297,36 @@ async fn unknown_paths_and_methods_are_reported() {
             r#"{"code":501,"message":"this AI registry API is not supported by this server","data":null}"#
         )
     );
-    let naming = door.get("/nacos/v1/ns/nosuch").await;
+    let naming = server.get("/nacos/v1/ns/nosuch").await;
     assert_eq!(
         (naming.status, naming.body.as_str()),
         (501, "no such api:GET:/nacos/v1/ns/nosuch")
     );
-    let method = door
-        .raw("PATCH /nacos/v1/cs/configs HTTP/1.1\r\nhost: x\r\n\r\n")
+    let method = server
+        .send_raw("PATCH /nacos/v1/cs/configs HTTP/1.1\r\nhost: x\r\n\r\n")
         .await;
     assert_eq!(
         (method.status, method.header("allow")),
         (500, Some("GET, POST, DELETE"))
     );
-    let method = door.raw("DELETE /health HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let method = server
+        .send_raw("DELETE /health HTTP/1.1\r\nhost: x\r\n\r\n")
+        .await;
     assert_eq!((method.status, method.header("allow")), (405, Some("GET")));
-    assert_eq!(door.raw("nonsense\r\n\r\n").await.status, 400);
-    door.close().await;
+    assert_eq!(server.send_raw("nonsense\r\n\r\n").await.status, 400);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn split_chunked_and_pipelined_requests_are_accepted() {
-    let door = TestServer::open(&[]).await;
-    let mut socket = TcpStream::connect(door.address()).await.unwrap();
-    let head = format!("POST {CONFIGS} HTTP/1.1\r\nhost: x\r\n");
+    let server = TestServer::open(&[]).await;
+    let mut socket = TcpStream::connect(server.address()).await.unwrap();
+    let head = format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\n");
     let chunked = format!("{head}transfer-encoding: chunked\r\n\r\n10\r\ndataId=c&group=g\r\n");
     socket.write_all(chunked.as_bytes()).await.unwrap();
     socket.write_all(b"a\r\n&content=1\r\n0\r\n\r\n").await.unwrap();
     assert_eq!(read_response(&mut socket).await.body, "true");
-    let get = format!("GET {CONFIGS}?dataId=c&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
+    let get = format!("GET {CONFIGS_PATH}?dataId=c&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
     let publish = format!("{head}content-length: 26\r\n\r\ndataId=c&group=g&content=2");
     socket
         .write_all(format!("{get}{publish}{get}").as_bytes())
@@ -310,7 +334,12 @@ async fn split_chunked_and_pipelined_requests_are_accepted() {
         .unwrap();
     let mut bytes = Vec::new();
     while !bytes.ends_with(b"\r\n\r\n2") {
-        assert!(within("an answer", socket.read_buf(&mut bytes)).await.unwrap() > 0);
+        assert!(
+            with_timeout("an answer", socket.read_buf(&mut bytes))
+                .await
+                .unwrap()
+                > 0
+        );
     }
     let text = String::from_utf8_lossy(&bytes);
     let bodies: Vec<_> = text
@@ -319,28 +348,29 @@ async fn split_chunked_and_pipelined_requests_are_accepted() {
         .filter_map(|one| one.split("\r\n\r\n").nth(1))
         .collect();
     assert_eq!(bodies, ["1", "true", "2"]);
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_megabyte_content_round_trips() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let content = "%41".repeat(10 << 20);
-    let answer = door
-        .post(CONFIGS, &format!("dataId=big&group=g&content={content}"))
+    let answer = server
+        .post(CONFIGS_PATH, &format!("dataId=big&group=g&content={content}"))
         .await;
     assert_eq!((answer.status, answer.body.as_str()), (200, "true"));
-    let read = door.get(&format!("{CONFIGS}?dataId=big&group=g")).await;
+    let read = server.get(&format!("{CONFIGS_PATH}?dataId=big&group=g")).await;
     assert_eq!(read.body.len(), 10 << 20);
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publish_message_appears_in_history() {
-    let door = TestServer::open(&[]).await;
-    door.post(CONFIGS, "dataId=m&group=g&content=1&message=because")
+    let server = TestServer::open(&[]).await;
+    server
+        .post(CONFIGS_PATH, "dataId=m&group=g&content=1&message=because")
         .await;
-    let history = door
+    let history = server
         .get("/nacos/v1/cs/history?search=accurate&dataId=m&group=g")
         .await;
     assert!(
@@ -348,27 +378,27 @@ async fn publish_message_appears_in_history() {
         "{}",
         history.body
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_state_and_metrics_report_healthy_node() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     assert_eq!(
-        door.post(CONFIGS, "dataId=a&group=g&content=c").await.body,
+        server.post(CONFIGS_PATH, "dataId=a&group=g&content=c").await.body,
         "true"
     );
     for path in ["/health", "/nacos/health", "/rnacos/health"] {
-        assert_eq!(door.get(path).await.body, "success", "{path}");
+        assert_eq!(server.get(path).await.body, "success", "{path}");
     }
-    assert_eq!(door.get("/nacos/v1/console/health/readiness").await.body, "OK");
+    assert_eq!(server.get("/nacos/v1/console/health/readiness").await.body, "OK");
     let raft: serde_json::Value =
-        serde_json::from_str(&door.get("/nacos/v1/raft/metrics").await.body).unwrap();
+        serde_json::from_str(&server.get("/nacos/v1/raft/metrics").await.body).unwrap();
     assert_eq!(raft["state"], "Leader");
     assert_eq!((&raft["id"], &raft["current_leader"]), (&1.into(), &1.into()));
     assert_eq!(raft["membership_config"]["members"], serde_json::json!([1]));
     assert!(raft["last_log_index"].as_u64() >= raft["last_applied"].as_u64());
-    let metrics = door.get("/metrics").await;
+    let metrics = server.get("/metrics").await;
     assert!(
         metrics
             .header("content-type")
@@ -386,7 +416,7 @@ async fn health_state_and_metrics_report_healthy_node() {
     let published = r#"rnacos_http_requests_total{method="POST",path="/v1/cs/configs",status="2xx"} 1"#;
     assert!(metrics.body.contains(published), "{}", metrics.body);
     assert!(metrics.body.contains("\nrnacos_configs 1\n"));
-    door.close().await;
+    server.close().await;
 
     let silent = TestServer::open(&[("RNACOS_ENABLE_METRICS", "false")]).await;
     assert_eq!(silent.get("/metrics").await.status, 404);
@@ -396,7 +426,7 @@ async fn health_state_and_metrics_report_healthy_node() {
 /// Every route responds to invalid input with a proper error instead of a panic, and changes nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_survives_garbage_input() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     let nonsense = [
         "",
         "dataId=%00&group=%00&namespaceId=%00",
@@ -406,8 +436,8 @@ async fn every_route_survives_garbage_input() {
     for route in rnacos::http::table::ROUTES.iter() {
         for text in nonsense {
             let method = route.verb.as_str();
-            let answer = door
-                .raw(format!(
+            let answer = server
+                .send_raw(format!(
                     "{method} /nacos{}?{text} HTTP/1.1\r\nhost: x\r\n\r\n",
                     route.path
                 ))
@@ -419,36 +449,36 @@ async fn every_route_survives_garbage_input() {
             );
         }
     }
-    let metrics = door.get("/metrics").await.body;
+    let metrics = server.get("/metrics").await.body;
     assert!(metrics.contains("\nrnacos_http_panics_total 0\n"));
     assert!(metrics.contains("\nrnacos_configs 0\n"), "nothing was published");
-    door.close().await;
+    server.close().await;
 }
 
 /// On shutdown, the server completes in-flight requests and closes idle connections.
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_closes_idle_connections_and_drains_requests() {
-    let door = TestServer::open(&[]).await;
-    let mut idle = TcpStream::connect(door.address()).await.unwrap();
+    let server = TestServer::open(&[]).await;
+    let mut idle = TcpStream::connect(server.address()).await.unwrap();
     idle.write_all(b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n")
         .await
         .unwrap();
     assert_eq!(read_response(&mut idle).await.status, 200);
-    let address = door.address();
-    door.close().await;
-    let read = within("the connection ends", idle.read(&mut [0; 1])).await;
+    let address = server.address();
+    server.close().await;
+    let read = with_timeout("the connection ends", idle.read(&mut [0; 1])).await;
     assert_eq!(read.unwrap_or(0), 0, "closed");
     assert!(TcpStream::connect(address).await.is_err(), "nobody listens");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn connections_over_limit_are_rejected_gracefully() {
-    let door = TestServer::open(&[("RNACOS_HTTP_CONNECTIONS_MAX", "2")]).await;
+    let server = TestServer::open(&[("RNACOS_HTTP_CONNECTIONS_MAX", "2")]).await;
     let mut held = Vec::new();
     for _ in 0..2 {
         // The connection of the readiness check may still be counted.
-        let served = until("a connection is served", async || {
-            let (mut socket, mut status) = (TcpStream::connect(door.address()).await.unwrap(), [0; 12]);
+        let served = wait_until("a connection is served", async || {
+            let (mut socket, mut status) = (TcpStream::connect(server.address()).await.unwrap(), [0; 12]);
             let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
             socket.write_all(request).await.ok()?;
             socket.read_exact(&mut status).await.ok()?;
@@ -456,21 +486,21 @@ async fn connections_over_limit_are_rejected_gracefully() {
         });
         held.push(served.await);
     }
-    let mut third = TcpStream::connect(door.address()).await.unwrap();
+    let mut third = TcpStream::connect(server.address()).await.unwrap();
     assert_eq!(read_response(&mut third).await.status, 503);
     drop(held);
-    door.close().await;
+    server.close().await;
 }
 
 /// Full listings resume at the right position when configs are deleted concurrently.
 #[tokio::test(flavor = "multi_thread")]
 async fn exports_miss_no_config_while_others_are_deleted() {
-    let door = Arc::new(TestServer::open(&[]).await);
+    let server = Arc::new(TestServer::open(&[]).await);
     let target = "/nacos/v1/cs/configs";
     let publish = |name: String| {
-        let door = Arc::clone(&door);
+        let server = Arc::clone(&server);
         async move {
-            let answer = door
+            let answer = server
                 .post(target, &format!("dataId={name}&group=g&content=c"))
                 .await;
             assert_eq!(answer.status, 200, "{}", answer.body);
@@ -481,12 +511,12 @@ async fn exports_miss_no_config_while_others_are_deleted() {
         futures_util::future::join_all(some).await;
     }
     let deletions = {
-        let door = Arc::clone(&door);
+        let server = Arc::clone(&server);
         tokio::spawn(async move {
             for id in (0..1_500).step_by(2) {
                 let request =
                     format!("DELETE {target}?dataId=gone-{id}-&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
-                assert_eq!(door.raw(request).await.body, "true");
+                assert_eq!(server.send_raw(request).await.body, "true");
             }
         })
     };
@@ -495,7 +525,7 @@ async fn exports_miss_no_config_while_others_are_deleted() {
             "/nacos/v1/cs/configs?export=true&tenant=&group=&appName=&ids=",
             "/nacos/v3/admin/cs/config/names",
         ] {
-            let all = door.get(target).await;
+            let all = server.get(target).await;
             assert_eq!(all.status, 200, "{}", all.body);
             let missed: Vec<_> = (1..1_500)
                 .step_by(2)
@@ -510,18 +540,18 @@ async fn exports_miss_no_config_while_others_are_deleted() {
 /// Many HTTP libraries repeat the parameter for each element of a list.
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_may_be_sent_as_repeated_parameters() {
-    let door = TestServer::open(&[]).await;
+    let server = TestServer::open(&[]).await;
     for name in ["a", "b", "c"] {
         let form = format!("dataId={name}&group=g&content=c&config_tags=x&config_tags=y");
-        assert_eq!(door.post(CONFIGS, &form).await.body, "true");
+        assert_eq!(server.post(CONFIGS_PATH, &form).await.body, "true");
     }
-    let shown = door
+    let shown = server
         .get("/nacos/v1/cs/configs?show=all&dataId=a&group=g")
         .await
         .body;
     assert!(shown.contains(r#""configTags":"x,y""#), "{shown}");
     let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9";
-    let listed: serde_json::Value = serde_json::from_str(&door.get(list).await.body).expect("JSON");
+    let listed: serde_json::Value = serde_json::from_str(&server.get(list).await.body).expect("JSON");
     let ids: Vec<_> = listed["pageItems"].as_array().expect("a list").iter().collect();
     let ids: Vec<_> = ids
         .iter()
@@ -529,32 +559,32 @@ async fn lists_may_be_sent_as_repeated_parameters() {
         .map(|item| format!("ids={}", item["id"].as_str().expect("an id")))
         .collect();
     let request = format!(
-        "DELETE {CONFIGS}?delType=ids&{} HTTP/1.1\r\nhost: x\r\n\r\n",
+        "DELETE {CONFIGS_PATH}?delType=ids&{} HTTP/1.1\r\nhost: x\r\n\r\n",
         ids.join("&")
     );
-    assert_eq!(door.raw(request).await.status, 200);
-    let left: serde_json::Value = serde_json::from_str(&door.get(list).await.body).expect("JSON");
+    assert_eq!(server.send_raw(request).await.status, 200);
+    let left: serde_json::Value = serde_json::from_str(&server.get(list).await.body).expect("JSON");
     assert_eq!(left["totalCount"], 1);
-    door.close().await;
+    server.close().await;
 }
 
 /// Backup and copy tools request a single page of arbitrary size. A truncated response would lose the rest.
 #[tokio::test(flavor = "multi_thread")]
 async fn requested_page_size_is_honored() {
-    const COUNT: usize = 1_001;
-    let door = Arc::new(TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await);
+    const CONFIG_COUNT: usize = 1_001;
+    let server = Arc::new(TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await);
     let make = |id: usize| {
-        let door = Arc::clone(&door);
+        let server = Arc::clone(&server);
         async move {
             // The total content is too large for a response that is sent in one piece.
             let form = format!("dataId=d{id}&group=g&content={}", "x".repeat(1_200));
-            assert_eq!(door.post(CONFIGS, &form).await.body, "true");
+            assert_eq!(server.post(CONFIGS_PATH, &form).await.body, "true");
             let form = format!("serviceName=s{id}&groupName=g&ip=10.0.0.1&port=1");
-            assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.body, "ok");
+            assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.body, "ok");
         }
     };
-    for first in (0..COUNT).step_by(50) {
-        let some = (first..COUNT.min(first + 50)).map(make);
+    for first in (0..CONFIG_COUNT).step_by(50) {
+        let some = (first..CONFIG_COUNT.min(first + 50)).map(make);
         futures_util::future::join_all(some).await;
     }
     let services = "v1/ns/catalog/services?pageNo=1&pageSize=1000000";
@@ -589,20 +619,20 @@ async fn requested_page_size_is_honored() {
         ),
         ("v3/console/rnacos/services?pageSize=10000", "/data/pageItems"),
     ] {
-        let answer = door.get(&format!("/nacos/{target}")).await;
-        let told: serde_json::Value = serde_json::from_str(&answer.body).expect(target);
-        let items = told.pointer(list).and_then(|items| items.as_array());
-        assert_eq!(items.map(Vec::len), Some(COUNT), "{target}");
+        let answer = server.get(&format!("/nacos/{target}")).await;
+        let reported: serde_json::Value = serde_json::from_str(&answer.body).expect(target);
+        let items = reported.pointer(list).and_then(|items| items.as_array());
+        assert_eq!(items.map(Vec::len), Some(CONFIG_COUNT), "{target}");
         let has_length = answer.header("content-length").is_some();
         assert_eq!(has_length, answer.body.len() <= 1 << 20, "{target}");
     }
-    Arc::into_inner(door).expect("no request is left").close().await;
+    Arc::into_inner(server).expect("no request is left").close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metric_names_match_nacos_dashboard() {
-    let door = TestServer::open(&[]).await;
-    let page = door.get("/nacos/actuator/prometheus").await.body;
+    let server = TestServer::open(&[]).await;
+    let page = server.get("/nacos/actuator/prometheus").await.body;
     for series in [
         r#"nacos_monitor{module="config",name="longConnection"}"#,
         r#"nacos_monitor{module="core",name="longConnection"}"#,
@@ -617,5 +647,5 @@ async fn metric_names_match_nacos_dashboard() {
             .find_map(|line| line.strip_prefix(series)?.trim().parse::<f64>().ok());
         assert!(found.is_some_and(|value| value >= 0.0), "{series}: {found:?}");
     }
-    door.close().await;
+    server.close().await;
 }

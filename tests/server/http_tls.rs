@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
 use support::test_server::TestServer;
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 
 fn fixture(name: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "tests/fixtures/tls", name]
@@ -31,12 +31,12 @@ fn certificate(name: &str) -> CertificateDer<'static> {
 }
 
 /// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the response.
-async fn ask(door: &TestServer, own: Option<&str>) -> io::Result<String> {
-    let mut stream = connect(door.address(), "localhost", certificate("first"), own).await?;
+async fn send_tls_request(server: &TestServer, own: Option<&str>) -> io::Result<String> {
+    let mut stream = connect(server.address(), "localhost", certificate("first"), own).await?;
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await?;
     let mut answer = vec![0; 15];
-    within("an answer", stream.read_exact(&mut answer)).await?;
+    with_timeout("an answer", stream.read_exact(&mut answer)).await?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
@@ -66,7 +66,7 @@ async fn connect(
     TlsConnector::from(Arc::new(config)).connect(name, socket).await
 }
 
-async fn open(more: &[(&str, &str)]) -> TestServer {
+async fn start_server(more: &[(&str, &str)]) -> TestServer {
     let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture(name).display().to_string());
     let files = [
         ("RNACOS_GRPC_TLS_CERT_FILE", chain.as_str()),
@@ -77,31 +77,39 @@ async fn open(more: &[(&str, &str)]) -> TestServer {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_port_serves_tls_and_plaintext() {
-    let door = open(&[]).await;
-    assert_eq!(ask(&door, None).await.expect("an answer"), "HTTP/1.1 200 OK");
-    assert_eq!(door.get("/nacos/v1/console/health/liveness").await.status, 200);
-    let written = door
+    let server = start_server(&[]).await;
+    assert_eq!(
+        send_tls_request(&server, None).await.expect("an answer"),
+        "HTTP/1.1 200 OK"
+    );
+    assert_eq!(server.get("/nacos/v1/console/health/liveness").await.status, 200);
+    let written = server
         .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
         .await;
     assert_eq!(written.status, 200);
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_is_required_if_configured() {
     let authorities = fixture("second.cert.pem").display().to_string();
-    let door = open(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
+    let server = start_server(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
     assert_eq!(
-        ask(&door, Some("second")).await.expect("an answer"),
+        send_tls_request(&server, Some("second"))
+            .await
+            .expect("an answer"),
         "HTTP/1.1 200 OK"
     );
-    assert!(ask(&door, None).await.is_err(), "no certificate");
-    assert!(ask(&door, Some("first")).await.is_err(), "of another authority");
-    door.close().await;
+    assert!(send_tls_request(&server, None).await.is_err(), "no certificate");
+    assert!(
+        send_tls_request(&server, Some("first")).await.is_err(),
+        "of another authority"
+    );
+    server.close().await;
 }
 
 /// Sends a request that needs no registration to the gRPC port, and returns the status of the response.
-async fn call(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
+async fn send_grpc_request(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
     let (client, connection) = h2::client::handshake(stream).await?;
     let connection = tokio::task::spawn(connection);
     let mut client = client.ready().await?;
@@ -128,13 +136,13 @@ async fn call(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
 /// Nodes need no certificate on the gRPC port. Clients that use their server name still do.
 #[tokio::test(flavor = "multi_thread")]
 async fn grpc_port_requires_client_certificate_for_any_server_name() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = CertificateFiles::in_directory(folder.path(), "server");
-    files.renew_for("server", &["localhost", "rnacos"], CertificateSpec::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = CertificateFiles::in_directory(dir.path(), "server");
+    files.renew_for_hosts("server", &["localhost", "rnacos"], CertificateSpec::default());
     let server = || CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
     let authorities = fixture("second.cert.pem").display().to_string();
     let [certificate, key] = files.settings();
-    let door = TestServer::start(&[
+    let test_server = TestServer::start(&[
         (certificate.0, &certificate.1),
         (key.0, &key.1),
         ("RNACOS_TLS_CLIENT_CA_FILE", &authorities),
@@ -142,9 +150,9 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
     .await;
     for name in ["localhost", "rnacos"] {
         for (own, is_accepted) in [(Some("second"), true), (Some("first"), false), (None, false)] {
-            let connected = connect(door.grpc_address(), name, server(), own).await;
+            let connected = connect(test_server.grpc_address(), name, server(), own).await;
             let answer = match connected {
-                Ok(stream) => call(stream).await.map_err(|error| error.to_string()),
+                Ok(stream) => send_grpc_request(stream).await.map_err(|error| error.to_string()),
                 Err(error) => Err(error.to_string()),
             };
             match (is_accepted, name, &answer) {
@@ -156,15 +164,15 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
             }
         }
     }
-    door.close().await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expiry_of_each_certificate_is_reported() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a folder");
     let (authority, files) = (
         CertificateAuthority::new("clients"),
-        CertificateFiles::in_directory(folder.path(), "server"),
+        CertificateFiles::in_directory(dir.path(), "server"),
     );
     let ends_in = |days| CertificateSpec {
         ends_in_days: Some(days),
@@ -173,15 +181,15 @@ async fn expiry_of_each_certificate_is_reported() {
     for (days, notices, gauge) in [(20, 0, false), (10, 1, true), (-1, 1, true)] {
         files.renew("server", ends_in(days));
         let [certificate, key] = files.settings();
-        let clients = authority.write(folder.path());
-        let door = TestServer::start(&[
+        let clients = authority.write(dir.path());
+        let test_server = TestServer::start(&[
             (certificate.0, &certificate.1),
             (key.0, &key.1),
             ("RNACOS_TLS_CLIENT_CA_FILE", &clients),
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ])
         .await;
-        let metrics = door.get("/metrics").await.body;
+        let metrics = test_server.get("/metrics").await.body;
         let value = |name: &str, port: &str, (kind, subject): (&str, &str)| {
             let sample = format!(
                 "rnacos_certificate_{name}_timestamp_seconds{{port=\"{port}\",kind=\"{kind}\",subject=\"CN={subject}\",\
@@ -203,8 +211,8 @@ async fn expiry_of_each_certificate_is_reported() {
             assert_eq!(value("notice", port, server) <= now, gauge, "{days}");
             value("expires", port, ("client_authority", "clients"));
         }
-        let members = until("the members are known", async || {
-            let members = door.get("/nacos/v3/console/rnacos/members").await;
+        let members = wait_until("the members are known", async || {
+            let members = test_server.get("/nacos/v3/console/rnacos/members").await;
             (members.status == 200).then_some(members.body)
         })
         .await;
@@ -214,7 +222,7 @@ async fn expiry_of_each_certificate_is_reported() {
             "{members}"
         );
         assert_eq!(members.contains("has expired"), days < 0, "{members}");
-        door.close().await;
+        test_server.close().await;
     }
 }
 
@@ -226,35 +234,43 @@ async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
         .expect("the connection is still open");
     let mut answer = Vec::new();
     while !answer.ends_with(b"\r\n\r\nOK") {
-        answer.push(within("an answer", open.read_u8()).await.expect("an answer"));
+        answer.push(
+            with_timeout("an answer", open.read_u8())
+                .await
+                .expect("an answer"),
+        );
     }
     assert!(answer.starts_with(b"HTTP/1.1 200 OK"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn renewed_certificate_applies_to_new_connections() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = CertificateFiles::in_directory(folder.path(), "server");
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = CertificateFiles::in_directory(dir.path(), "server");
     files.renew("server", CertificateSpec::default());
     let old = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
     let [certificate, key] = files.settings();
-    let door = TestServer::start(&[(certificate.0, &certificate.1), (key.0, &key.1)]).await;
-    let mut open = connect(door.address(), "localhost", old.clone(), None)
+    let server = TestServer::start(&[(certificate.0, &certificate.1), (key.0, &key.1)]).await;
+    let mut open = connect(server.address(), "localhost", old.clone(), None)
         .await
         .expect("a connection");
     files.renew("server", CertificateSpec::default());
     let new = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
-    until("the new certificate is used", async || {
+    wait_until("the new certificate is used", async || {
         request_on_open_connection(&mut open).await;
-        connect(door.address(), "localhost", new.clone(), None)
+        connect(server.address(), "localhost", new.clone(), None)
             .await
             .is_ok()
     })
     .await;
-    assert!(connect(door.grpc_address(), "localhost", new, None).await.is_ok());
-    assert!(connect(door.address(), "localhost", old, None).await.is_err());
+    assert!(
+        connect(server.grpc_address(), "localhost", new, None)
+            .await
+            .is_ok()
+    );
+    assert!(connect(server.address(), "localhost", old, None).await.is_err());
     request_on_open_connection(&mut open).await;
-    door.close().await;
+    server.close().await;
 }
 
 #[test]

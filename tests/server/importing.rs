@@ -9,44 +9,44 @@ use tokio::net::{TcpListener, TcpSocket};
 
 use support::accounts::{self, PASSWORD};
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
-const JOB: &str = "/nacos/v3/console/rnacos/import/job";
+const IMPORT_JOB_PATH: &str = "/nacos/v3/console/rnacos/import/job";
 
-async fn target() -> TestServer {
+async fn start_target_server() -> TestServer {
     TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
-async fn publish(door: &TestServer, place: &str, content: &str) {
+async fn publish(server: &TestServer, place: &str, content: &str) {
     let form = format!("{place}&content={content}");
-    let answer = door.post("/nacos/v1/cs/configs", &form).await;
+    let answer = server.post("/nacos/v1/cs/configs", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
-async fn content(door: &TestServer, place: &str) -> Option<String> {
-    let answer = door.get(&format!("/nacos/v1/cs/configs?{place}")).await;
+async fn content(server: &TestServer, place: &str) -> Option<String> {
+    let answer = server.get(&format!("/nacos/v1/cs/configs?{place}")).await;
     (answer.status == 200).then_some(answer.body)
 }
 
-async fn job(door: &TestServer) -> Value {
-    let answer = door.get(JOB).await;
+async fn job_status(server: &TestServer) -> Value {
+    let answer = server.get(IMPORT_JOB_PATH).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn wait_for_job(door: &TestServer) -> Value {
-    until("the import ends", async || {
-        Some(job(door).await).filter(|job| job["state"] != "running")
+async fn wait_for_job(server: &TestServer) -> Value {
+    wait_until("the import ends", async || {
+        Some(job_status(server).await).filter(|job| job["state"] != "running")
     })
     .await
 }
 
 /// Runs an import to completion.
-async fn import(door: &TestServer, form: &str) -> Value {
-    let begun = door.post(JOB, form).await;
-    assert_eq!(begun.status, 200, "{}", begun.body);
-    wait_for_job(door).await
+async fn import(server: &TestServer, form: &str) -> Value {
+    let started = server.post(IMPORT_JOB_PATH, form).await;
+    assert_eq!(started.status, 200, "{}", started.body);
+    wait_for_job(server).await
 }
 
 /// The items with this outcome.
@@ -58,7 +58,7 @@ fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_imports_from_another_registry() {
-    let (source, door) = (accounts::server_with_auth().await, target().await);
+    let (source, server) = (accounts::server_with_auth().await, start_target_server().await);
     let admin = accounts::token(&source, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=Development";
     let created = accounts::post(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
@@ -74,10 +74,10 @@ async fn console_imports_from_another_registry() {
         "from=nacos&url=http://{}&remoteUser=nacos&remotePassword={PASSWORD}",
         source.address()
     );
-    assert_eq!(job(&door).await, Value::Null);
+    assert_eq!(job_status(&server).await, Value::Null);
 
     let planned = import(
-        &door,
+        &server,
         &format!("{from}&dryRun=true&namespaces=public&users=false"),
     )
     .await;
@@ -87,9 +87,9 @@ async fn console_imports_from_another_registry() {
         "{planned:#}"
     );
     assert_eq!(planned["report"]["dryRun"], true);
-    assert_eq!(content(&door, shop).await, None, "a dry run writes");
+    assert_eq!(content(&server, shop).await, None, "a dry run writes");
 
-    let done = import(&door, &from).await;
+    let done = import(&server, &from).await;
     let created = items_with_outcome(&done, "created");
     for item in [
         "config public/g/shop.yaml",
@@ -103,12 +103,12 @@ async fn console_imports_from_another_registry() {
         (&done["report"]["differing"], &done["configs"]),
         (&json!([]), &json!(2))
     );
-    assert_eq!(content(&door, shop).await.as_deref(), Some("size: 1"));
+    assert_eq!(content(&server, shop).await.as_deref(), Some("size: 1"));
 
     // Identical items are only counted. A local change stays, unless the sync base (the state at the last import) is
     // ignored.
-    publish(&door, shop, "size: 9").await;
-    let again = import(&door, &from).await;
+    publish(&server, shop, "size: 9").await;
+    let again = import(&server, &from).await;
     assert_eq!(
         items_with_outcome(&again, "kept"),
         ["config public/g/shop.yaml"],
@@ -116,24 +116,24 @@ async fn console_imports_from_another_registry() {
     );
     assert_eq!(again["report"]["differing"], json!(["public/g/shop.yaml"]));
     assert!(items_with_outcome(&again, "created").is_empty(), "{again:#}");
-    let replaced = import(&door, &format!("{from}&policy=OVERWRITE&ignoreBase=true")).await;
+    let replaced = import(&server, &format!("{from}&policy=OVERWRITE&ignoreBase=true")).await;
     assert_eq!(
         items_with_outcome(&replaced, "changed"),
         ["config public/g/shop.yaml"],
         "{replaced:#}"
     );
-    assert_eq!(content(&door, shop).await.as_deref(), Some("size: 1"));
+    assert_eq!(content(&server, shop).await.as_deref(), Some("size: 1"));
 
-    let refused = import(&door, &format!("{from}x")).await;
+    let refused = import(&server, &format!("{from}x")).await;
     let why = refused["report"]["brokenOff"].as_str().expect("a reason");
     assert!(why.contains("the login of nacos failed"), "{why}");
     source.close().await;
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unreachable_registry_is_reported() {
-    let door = target().await;
+    let server = start_target_server().await;
     // The port is bound, but not listening.
     let taken = TcpSocket::new_v4().expect("a socket");
     taken.bind(([127, 0, 0, 1], 0).into()).expect("a port");
@@ -141,97 +141,97 @@ async fn unreachable_registry_is_reported() {
         "from=nacos&url=http://{}",
         taken.local_addr().expect("an address")
     );
-    let silent = import(&door, &from).await;
+    let silent = import(&server, &from).await;
     let why = silent["report"]["brokenOff"].as_str().expect("a reason");
     assert!(why.contains("no server answers at"), "{why}");
     assert_eq!((&silent["taken"], &silent["state"]), (&json!(0), &json!("done")));
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_exclusive_and_cancellable() {
-    let door = target().await;
+    let server = start_target_server().await;
     // This source accepts connections and never responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
         "from=nacos&url=http://{}",
         silent.local_addr().expect("an address")
     );
-    assert_eq!(door.post(JOB, &from).await.status, 200);
-    assert_eq!(job(&door).await["state"], "running");
-    let second = door.post(JOB, &from).await;
+    assert_eq!(server.post(IMPORT_JOB_PATH, &from).await.status, 200);
+    assert_eq!(job_status(&server).await["state"], "running");
+    let second = server.post(IMPORT_JOB_PATH, &from).await;
     assert_eq!(second.status, 400);
     assert!(
         second.body.contains("an import is already running"),
         "{}",
         second.body
     );
-    let cancelled = door
-        .raw(format!(
-            "DELETE {JOB} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+    let cancelled = server
+        .send_raw(format!(
+            "DELETE {IMPORT_JOB_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         ))
         .await;
     assert_eq!(cancelled.status, 200, "{}", cancelled.body);
-    assert_eq!(wait_for_job(&door).await["state"], "cancelled");
+    assert_eq!(wait_for_job(&server).await["state"], "cancelled");
     // The next import can start, and the server stops while it is running.
-    assert_eq!(door.post(JOB, &from).await.status, 200);
-    door.close().await;
+    assert_eq!(server.post(IMPORT_JOB_PATH, &from).await.status, 200);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_report_survives_restart() {
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
     let settings = [("RNACOS_ENABLE_CONSOLE_AUTH", "false")];
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
         "from=nacos&url=http://{}",
         silent.local_addr().expect("an address")
     );
-    let door = TestServer::open_in(Arc::clone(&folder), &settings).await;
-    assert_eq!(door.post(JOB, &from).await.status, 200);
-    let running = job(&door).await;
-    door.close().await;
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
+    assert_eq!(server.post(IMPORT_JOB_PATH, &from).await.status, 200);
+    let running = job_status(&server).await;
+    server.close().await;
 
-    let door = TestServer::open_in(Arc::clone(&folder), &settings).await;
-    let known = job(&door).await;
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
+    let known = job_status(&server).await;
     assert_eq!(known["state"], "cancelled", "{known:#}");
     assert_eq!(known["startedMs"], running["startedMs"]);
-    door.close().await;
-    fs::write(folder.path().join("import"), "{").expect("a damaged file");
-    let door = TestServer::open_in(folder, &settings).await;
-    assert_eq!(job(&door).await, Value::Null);
-    door.close().await;
+    server.close().await;
+    fs::write(dir.path().join("import"), "{").expect("a damaged file");
+    let server = TestServer::start_in_directory(dir, &settings).await;
+    assert_eq!(job_status(&server).await, Value::Null);
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn uploaded_transfer_file_is_imported() {
-    let door = target().await;
-    let folder = tempfile::tempdir().expect("a folder");
+    let server = start_target_server().await;
+    let dir = tempfile::tempdir().expect("a folder");
     let samples = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/fixtures/migration/samples.tar.gz"
     );
     let unpacked = Command::new("tar")
         .args(["-xzf", samples, "-C"])
-        .arg(folder.path())
+        .arg(dir.path())
         .status();
     assert!(unpacked.expect("tar runs").success());
-    let file = fs::read(folder.path().join("rnacos-transfer.data")).expect("a transfer file");
+    let file = fs::read(dir.path().join("rnacos-transfer.data")).expect("a transfer file");
     let upload = async |file: &[u8]| {
         let mut body =
             b"--x\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n".to_vec();
         body.extend_from_slice(file);
         body.extend_from_slice(b"\r\n--x--\r\n");
         let mut request = format!(
-            "POST {JOB}?from=r-nacos HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=x\r\n\
+            "POST {IMPORT_JOB_PATH}?from=r-nacos HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=x\r\n\
              content-length: {}\r\n\r\n",
             body.len()
         )
         .into_bytes();
         request.extend(body);
-        let begun = door.raw(request).await;
-        assert_eq!(begun.status, 200, "{}", begun.body);
-        wait_for_job(&door).await
+        let started = server.send_raw(request).await;
+        assert_eq!(started.status, 200, "{}", started.body);
+        wait_for_job(&server).await
     };
     let done = upload(&file).await;
     // No Nacos client could request this name.
@@ -246,38 +246,41 @@ async fn uploaded_transfer_file_is_imported() {
     );
     let other = upload(b"PK").await;
     assert_eq!(other["report"]["brokenOff"], "not an r-nacos transfer file");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_settings_are_imported_into_service_with_local_instances() {
-    let (source, door) = (target().await, target().await);
-    for side in [&source, &door] {
+    let (source, server) = (start_target_server().await, start_target_server().await);
+    for side in [&source, &server] {
         let instance = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
         assert_eq!(side.post("/nacos/v1/ns/instance", instance).await.body, "ok");
     }
     publish(&source, "dataId=a&group=g", "1").await;
-    publish(&door, "dataId=mine&group=g", "1").await;
+    publish(&server, "dataId=mine&group=g", "1").await;
     let checker = "%7B%22type%22:%22HTTP%22,%22path%22:%22/health%22%7D";
     let cluster = format!(
         "serviceName=db&clusterName=DEFAULT&checkPort=81&useInstancePort4Check=false&healthChecker={checker}"
     );
     let request =
         format!("PUT /nacos/v1/ns/cluster?{cluster} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    assert_eq!(source.raw(request).await.body, "ok");
+    assert_eq!(source.send_raw(request).await.body, "ok");
 
     let from = format!("from=nacos&url=http://{}&users=false", source.address());
-    let done = import(&door, &from).await;
+    let done = import(&server, &from).await;
     assert!(
         items_with_outcome(&done, "created").contains(&"service public/DEFAULT_GROUP/db"),
         "{done:#}"
     );
     assert_eq!(done["report"]["onlyInTarget"][0]["what"], "config public/g/mine");
-    let here = door.get("/nacos/v1/ns/catalog/service?serviceName=db").await.body;
+    let here = server
+        .get("/nacos/v1/ns/catalog/service?serviceName=db")
+        .await
+        .body;
     assert!(
         here.contains("/health") && here.contains(r#""defaultCheckPort":81"#),
         "{here}"
     );
-    let again = import(&door, &from).await;
+    let again = import(&server, &from).await;
     assert_eq!(again["report"]["counts"]["equal"], 3, "{again:#}");
 }

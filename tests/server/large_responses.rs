@@ -14,13 +14,13 @@ use serde_json::Value;
 use support::grpc_client::{self, Client};
 use support::grpc_node;
 use support::test_server::TestServer;
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 
 /// The accepted encodings that the Python SDK sends.
 const ACCEPTED_ENCODINGS: &str = "identity, deflate, gzip";
 
 /// A registered client that sends `grpc-accept-encoding`.
-struct Reader {
+struct CompressionClient {
     client: Client,
     accepts: &'static str,
     pushes: Messages,
@@ -35,28 +35,30 @@ struct Messages {
 }
 
 /// A message as JSON, and its compressed size if it was compressed.
-type Received = (Value, Option<usize>);
+type ReceivedMessage = (Value, Option<usize>);
 
-impl Reader {
-    async fn open(server: &TestServer, accepts: &'static str) -> Reader {
+impl CompressionClient {
+    async fn open(server: &TestServer, accepts: &'static str) -> CompressionClient {
         let mut client = Client::connect(server.grpc_address()).await;
-        client.check().await;
+        client.server_check().await;
         let headers = [("grpc-accept-encoding", accepts)];
-        let begun = client.begin("/BiRequestStream/requestBiStream", &headers).await;
-        let (response, mut stream) = begun.expect("a stream");
+        let started = client
+            .send_headers("/BiRequestStream/requestBiStream", &headers)
+            .await;
+        let (response, mut stream) = started.expect("a stream");
         let setup = ConnectionSetupRequest {
             client_version: "Nacos-Python-Client:v3.2.0".into(),
-            ..grpc_client::setup()
+            ..grpc_client::setup_request()
         };
         stream
             .send_data(nacos::request_frame(&setup, &[], ""), false)
             .expect("it is sent");
-        let pushes = Messages::of(response).await;
-        until("it is registered", async || {
-            client.health().await.codes() == (200, 0)
+        let pushes = Messages::from_response(response).await;
+        wait_until("it is registered", async || {
+            client.health_check().await.codes() == (200, 0)
         })
         .await;
-        Reader {
+        CompressionClient {
             client,
             accepts,
             pushes,
@@ -64,22 +66,25 @@ impl Reader {
         }
     }
 
-    async fn ask(&mut self, request: &impl Message) -> Received {
+    async fn send_request(&mut self, request: &impl Message) -> ReceivedMessage {
         let headers = [("grpc-accept-encoding", self.accepts)];
         let (response, mut body) = self
             .client
-            .begin("/Request/request", &headers)
+            .send_headers("/Request/request", &headers)
             .await
             .expect("a stream");
         body.send_data(nacos::request_frame(request, &[], ""), true)
             .expect("it is sent");
-        Messages::of(response).await.next().await
+        Messages::from_response(response).await.next().await
     }
 }
 
 impl Messages {
-    async fn of(response: h2::client::ResponseFuture) -> Messages {
-        let (head, body) = within("headers", response).await.expect("an answer").into_parts();
+    async fn from_response(response: h2::client::ResponseFuture) -> Messages {
+        let (head, body) = with_timeout("headers", response)
+            .await
+            .expect("an answer")
+            .into_parts();
         Messages {
             body,
             decoder: FrameDecoder::default(),
@@ -90,12 +95,12 @@ impl Messages {
         }
     }
 
-    async fn next(&mut self) -> Received {
+    async fn next(&mut self) -> ReceivedMessage {
         let frame = loop {
             if let Some(frame) = self.decoder.next_frame().expect("frames") {
                 break frame;
             }
-            let chunk = within("a message", self.body.data())
+            let chunk = with_timeout("a message", self.body.data())
                 .await
                 .expect("more")
                 .expect("bytes");
@@ -119,7 +124,7 @@ impl Messages {
 }
 
 /// Sets the instances that this client has in the service `g@@wide`.
-async fn provide(provider: &mut grpc_node::Client, count: i32, metadata_bytes: usize) {
+async fn register_instances(provider: &mut grpc_node::Client, count: i32, metadata_bytes: usize) {
     let instance = |port| Instance {
         ip: "10.0.0.1".into(),
         port,
@@ -133,11 +138,11 @@ async fn provide(provider: &mut grpc_node::Client, count: i32, metadata_bytes: u
         instances: (1..=count).map(instance).collect(),
         ..BatchInstanceRequest::default()
     };
-    let answer = provider.ask(&batch).await.body;
+    let answer = provider.send_request(&batch).await.body;
     assert_eq!(answer["resultCode"], 200, "{answer}");
 }
 
-fn hosts(message: &Value) -> usize {
+fn instance_count(message: &Value) -> usize {
     message["serviceInfo"]["hosts"].as_array().expect("a list").len()
 }
 
@@ -152,14 +157,20 @@ fn query() -> ServiceQueryRequest<'static> {
 #[tokio::test]
 async fn long_list_is_compressed_if_client_accepts_gzip() {
     let server = TestServer::open(&[]).await;
-    let mut provider = grpc_node::Client::at(server.grpc_address()).await;
-    provide(&mut provider, 500, 10).await;
+    let mut provider = grpc_node::Client::connect_to_address(server.grpc_address()).await;
+    register_instances(&mut provider, 500, 10).await;
     let (mut offers, mut plain) = (
-        Reader::open(&server, ACCEPTED_ENCODINGS).await,
-        Reader::open(&server, "gzip2").await,
+        CompressionClient::open(&server, ACCEPTED_ENCODINGS).await,
+        CompressionClient::open(&server, "gzip2").await,
     );
-    let ((packed, size), (unpacked, no_size)) = (offers.ask(&query()).await, plain.ask(&query()).await);
-    assert_eq!((&packed, hosts(&packed), no_size), (&unpacked, 500, None));
+    let ((packed, size), (unpacked, no_size)) = (
+        offers.send_request(&query()).await,
+        plain.send_request(&query()).await,
+    );
+    assert_eq!(
+        (&packed, instance_count(&packed), no_size),
+        (&unpacked, 500, None)
+    );
     assert!(size.expect("compressed") < packed.to_string().len() / 10);
 
     let subscribe = SubscribeServiceRequest {
@@ -169,16 +180,16 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
         subscribe: true,
         ..SubscribeServiceRequest::default()
     };
-    provide(&mut provider, 501, 10).await;
+    register_instances(&mut provider, 501, 10).await;
     for (reader, is_compressed) in [(&mut offers, true), (&mut plain, false)] {
-        let (answer, size) = reader.ask(&subscribe).await;
-        assert_eq!((hosts(&answer), size.is_some()), (501, is_compressed));
+        let (answer, size) = reader.send_request(&subscribe).await;
+        assert_eq!((instance_count(&answer), size.is_some()), (501, is_compressed));
         assert_eq!(answer["requestId"], "9");
     }
-    provide(&mut provider, 502, 10).await;
+    register_instances(&mut provider, 502, 10).await;
     for (reader, is_compressed) in [(&mut offers, true), (&mut plain, false)] {
         let (push, size) = reader.pushes.next().await;
-        assert_eq!((hosts(&push), size.is_some()), (502, is_compressed));
+        assert_eq!((instance_count(&push), size.is_some()), (502, is_compressed));
     }
     let over_http = server
         .get("/nacos/v2/ns/instance/list?groupName=g&serviceName=wide")
@@ -186,9 +197,9 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
     let over_http: Value = serde_json::from_str(&over_http.body).expect("JSON");
     assert_eq!(over_http["data"]["hosts"].as_array().map(Vec::len), Some(502));
 
-    provide(&mut provider, 3, 10).await;
-    let (short, size) = offers.ask(&query()).await;
-    assert_eq!((hosts(&short), size), (3, None));
+    register_instances(&mut provider, 3, 10).await;
+    let (short, size) = offers.send_request(&query()).await;
+    assert_eq!((instance_count(&short), size), (3, None));
     server.close().await;
 }
 
@@ -196,10 +207,10 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
 async fn large_config_is_identical_on_every_route() {
     for (setting, is_compressed) in [("true", true), ("false", false)] {
         let server = TestServer::open(&[("RNACOS_COMPRESS", setting)]).await;
-        let mut writer = grpc_node::Client::at(server.grpc_address()).await;
+        let mut writer = grpc_node::Client::connect_to_address(server.grpc_address()).await;
         let (mut offers, mut plain) = (
-            Reader::open(&server, "gzip").await,
-            Reader::open(&server, "identity").await,
+            CompressionClient::open(&server, "gzip").await,
+            CompressionClient::open(&server, "identity").await,
         );
         let mut query = ConfigQueryRequest {
             data_id: "a".into(),
@@ -215,8 +226,11 @@ async fn large_config_is_identical_on_every_route() {
                 content: content.as_str().into(),
                 ..ConfigPublishRequest::default()
             };
-            assert_eq!(writer.ask(&publish).await.body["resultCode"], 200);
-            let ((packed, size), (unpacked, no_size)) = (offers.ask(&query).await, plain.ask(&query).await);
+            assert_eq!(writer.send_request(&publish).await.body["resultCode"], 200);
+            let ((packed, size), (unpacked, no_size)) = (
+                offers.send_request(&query).await,
+                plain.send_request(&query).await,
+            );
             assert!(packed == unpacked && packed["content"] == content);
             assert_eq!((size.is_some(), no_size), (is_compressed, None));
             for (target, place) in [
@@ -236,7 +250,7 @@ async fn large_config_is_identical_on_every_route() {
                 );
             }
             query.local_md5 = packed["md5"].as_str().map(|md5| md5.to_owned().into());
-            assert_eq!(offers.ask(&query).await.0["content"], Value::Null);
+            assert_eq!(offers.send_request(&query).await.0["content"], Value::Null);
         }
         server.close().await;
     }
@@ -245,10 +259,13 @@ async fn large_config_is_identical_on_every_route() {
 #[tokio::test]
 async fn operators_are_warned_before_list_exceeds_sdk_limit() {
     let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let mut provider = grpc_node::Client::at(server.grpc_address()).await;
+    let mut provider = grpc_node::Client::connect_to_address(server.grpc_address()).await;
     for (count, is_wide) in [(2_600, true), (100, false)] {
-        provide(&mut provider, count, 1_000).await;
-        assert_eq!(hosts(&provider.ask(&query()).await.body), count as usize);
+        register_instances(&mut provider, count, 1_000).await;
+        assert_eq!(
+            instance_count(&provider.send_request(&query()).await.body),
+            count as usize
+        );
         let metrics = server.get("/metrics").await.body;
         let metric = r#"rnacos_naming_wide_list_bytes{namespace="public",service="g@@wide"} 3"#;
         assert_eq!(metrics.contains(metric), is_wide);

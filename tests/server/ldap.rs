@@ -3,101 +3,106 @@
 use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, administrator, login, post, token};
-use support::directory::{self, BASE, MockDirectory, MockEntry};
+use support::accounts::{PASSWORD, admin_token, login_form, post, token};
+use support::directory::{self, BASE_DN, MockDirectory, MockEntry};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 
-const LOGIN: &str = "/nacos/v1/auth/login";
-const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
-const USERS: &str = "/nacos/v3/console/rnacos/access/users";
+const LOGIN_PATH: &str = "/nacos/v1/auth/login";
+const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const USERS_PATH: &str = "/nacos/v3/console/rnacos/access/users";
 
 /// An LDAP account, with its password and group.
 pub(crate) fn ldap_account(uid: &str, password: &str, group: &str) -> MockEntry {
-    let group = format!("cn={group},ou=groups,{BASE}");
+    let group = format!("cn={group},ou=groups,{BASE_DN}");
     let attributes = [
         ("uid", uid),
         ("entryUUID", uid),
         ("cn", "Somebody"),
         ("memberOf", &group),
     ];
-    MockEntry::new(&format!("uid={uid},{BASE}"), password, &attributes)
+    MockEntry::new(&format!("uid={uid},{BASE_DN}"), password, &attributes)
 }
 
 /// Starts a server that requires authentication everywhere and uses this LDAP directory.
 async fn server(directory: &MockDirectory) -> TestServer {
-    server_with(directory, &[]).await
+    server_with_settings(directory, &[]).await
 }
 
-pub(crate) async fn server_with(directory: &MockDirectory, more: &[(&str, &str)]) -> TestServer {
+pub(crate) async fn server_with_settings(directory: &MockDirectory, more: &[(&str, &str)]) -> TestServer {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "50"),
         ("RNACOS_LDAP_URL", url.as_str()),
-        ("RNACOS_LDAP_BIND_DN", directory::ACCOUNT),
+        ("RNACOS_LDAP_BIND_DN", directory::BIND_DN),
         ("RNACOS_LDAP_BIND_PASSWORD", directory::PASSWORD),
-        ("RNACOS_LDAP_USER_BASE_DN", BASE),
+        ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops;shop=shop"),
     ];
-    let door = TestServer::open(&[&settings[..], more].concat()).await;
-    administrator(&door).await;
-    door
+    let server = TestServer::open(&[&settings[..], more].concat()).await;
+    admin_token(&server).await;
+    server
 }
 
-async fn log_in(door: &TestServer, user: &str, password: &str) -> HttpResponse {
-    door.post(LOGIN, &format!("username={user}&password={password}"))
+async fn log_in(server: &TestServer, user: &str, password: &str) -> HttpResponse {
+    server
+        .post(LOGIN_PATH, &format!("username={user}&password={password}"))
         .await
 }
 
-pub(crate) async fn token_of(door: &TestServer, user: &str, password: &str) -> String {
-    let answer = log_in(door, user, password).await;
+pub(crate) async fn login_token(server: &TestServer, user: &str, password: &str) -> String {
+    let answer = log_in(server, user, password).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
-async fn get(door: &TestServer, path: &str, token: &str) -> HttpResponse {
+async fn get(server: &TestServer, path: &str, token: &str) -> HttpResponse {
     let sign = if path.contains('?') { '&' } else { '?' };
-    door.get(&format!("{path}{sign}accessToken={token}")).await
+    server.get(&format!("{path}{sign}accessToken={token}")).await
 }
 
-async fn data(door: &TestServer, path: &str, token: &str) -> Value {
-    let answer = get(door, path, token).await;
+async fn get_data(server: &TestServer, path: &str, token: &str) -> Value {
+    let answer = get(server, path, token).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn put(door: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
+async fn put(server: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
     let request = format!("PUT {path}?{form}&accessToken={token} HTTP/1.1\r\nhost: x\r\n\r\n");
-    door.raw(request).await
+    server.send_raw(request).await
 }
 
-async fn users(door: &TestServer, admin: &str) -> Vec<Value> {
-    let page = data(door, &format!("{USERS}?pageNo=1&pageSize=50"), admin).await;
+async fn users(server: &TestServer, admin: &str) -> Vec<Value> {
+    let page = get_data(server, &format!("{USERS_PATH}?pageNo=1&pageSize=50"), admin).await;
     page["pageItems"].as_array().expect("users").clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ldap_groups_map_to_roles_with_local_permissions() {
-    let directory = MockDirectory::with(&[ldap_account("Ann", "one", "shop")]).await;
-    let door = server(&directory).await;
-    let admin = token(&door, "nacos").await;
+    let directory = MockDirectory::start_with_entries(&[ldap_account("Ann", "one", "shop")]).await;
+    let test_server = server(&directory).await;
+    let admin = token(&test_server, "nacos").await;
     // No user has the role yet; it is only named in the settings.
     let grant = "role=shop&resource=public:*:*&action=r";
-    let granted = post(&door, "/nacos/v1/auth/permissions", grant, &admin).await;
+    let granted = post(&test_server, "/nacos/v1/auth/permissions", grant, &admin).await;
     assert_eq!(granted.status, 200, "{granted:?}");
     let unknown = "role=other&resource=public:*:*&action=r";
-    let refused = post(&door, "/nacos/v1/auth/permissions", unknown, &admin).await;
+    let refused = post(&test_server, "/nacos/v1/auth/permissions", unknown, &admin).await;
     assert!(refused.body.contains("role other not found!"), "{refused:?}");
 
-    let first = token_of(&door, "ann", "one").await;
-    assert_eq!(get(&door, CONFIG, &first).await.status, 404, "she may read");
+    let first = login_token(&test_server, "ann", "one").await;
+    assert_eq!(
+        get(&test_server, CONFIG_PATH, &first).await.status,
+        404,
+        "she may read"
+    );
     let written = post(
-        &door,
+        &test_server,
         "/nacos/v1/cs/configs",
         "dataId=a&group=g&content=1",
         &first,
@@ -105,44 +110,44 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
     .await;
     assert_eq!(written.status, 403);
     assert_eq!(
-        get(&door, &format!("{USERS}?pageNo=1&pageSize=9"), &first)
+        get(&test_server, &format!("{USERS_PATH}?pageNo=1&pageSize=9"), &first)
             .await
             .status,
         403
     );
-    let mut client = Client::at(door.grpc_address()).await;
+    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),
         ..ConfigQueryRequest::default()
     };
     let by_password = client
-        .ask_with(&query, &[("username", "ann"), ("password", "one")])
+        .send_request_with_headers(&query, &[("username", "ann"), ("password", "one")])
         .await;
     assert_ne!(by_password.body["errorCode"], 403, "{by_password:?}");
 
     // On the next login, the roles are updated from the user's current groups.
-    directory.change(|entries| entries[1] = ldap_account("Ann", "two", "ops"));
-    let second = token_of(&door, "ANN", "two").await;
+    directory.modify_entries(|entries| entries[1] = ldap_account("Ann", "two", "ops"));
+    let second = login_token(&test_server, "ANN", "two").await;
     let written = post(
-        &door,
+        &test_server,
         "/nacos/v1/cs/configs",
         "dataId=a&group=g&content=1",
         &second,
     )
     .await;
     assert_eq!(written.body, "true", "{written:?}");
-    directory.change(|entries| entries[1] = ldap_account("Ann", "three", "none"));
-    token_of(&door, "ann", "three").await;
+    directory.modify_entries(|entries| entries[1] = ldap_account("Ann", "three", "none"));
+    login_token(&test_server, "ann", "three").await;
     for token in [&first, &second] {
         assert_eq!(
-            get(&door, CONFIG, token).await.status,
+            get(&test_server, CONFIG_PATH, token).await.status,
             403,
             "older tokens have the same rights"
         );
     }
 
-    let listed = users(&door, &admin).await;
+    let listed = users(&test_server, &admin).await;
     let ann = listed.iter().find(|user| user["username"] == "ann").expect("ann");
     assert_eq!(
         (&ann["source"], &ann["companyName"]),
@@ -156,7 +161,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
         ann["lastLoginMs"].as_i64().is_some_and(|at_ms| at_ms > 0),
         "{ann}"
     );
-    let audit = data(&door, "/nacos/v3/console/rnacos/audit?user=ann", &admin).await;
+    let audit = get_data(&test_server, "/nacos/v3/console/rnacos/audit?user=ann", &admin).await;
     let rows = audit["items"].as_array().expect("rows");
     let actions: Vec<_> = rows
         .iter()
@@ -167,7 +172,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
         ["user.login", "config.publish", "user.login", "user.login"]
     );
     assert!(rows.iter().all(|row| row["source"] == "ldap"), "{audit}");
-    door.close().await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -177,14 +182,14 @@ async fn local_user_is_authenticated_only_locally() {
         ldap_account("nacos", "theirs", "ops"),
         ldap_account("ann", "theirs", "ops"),
     ];
-    let directory = MockDirectory::with(&entries).await;
-    let door = server(&directory).await;
-    let admin = token(&door, "nacos").await;
+    let directory = MockDirectory::start_with_entries(&entries).await;
+    let test_server = server(&directory).await;
+    let admin = token(&test_server, "nacos").await;
     let asked = directory.request_counts();
-    assert_eq!(log_in(&door, "nacos", "theirs").await.status, 403);
-    let created = post(&door, "/nacos/v1/auth/users", &login("Ann"), &admin).await;
+    assert_eq!(log_in(&test_server, "nacos", "theirs").await.status, 403);
+    let created = post(&test_server, "/nacos/v1/auth/users", &login_form("Ann"), &admin).await;
     assert_eq!(created.status, 200);
-    assert_eq!(log_in(&door, "Ann", "theirs").await.status, 403);
+    assert_eq!(log_in(&test_server, "Ann", "theirs").await.status, 403);
     assert_eq!(
         directory.request_counts(),
         asked,
@@ -192,13 +197,13 @@ async fn local_user_is_authenticated_only_locally() {
     );
 
     // `ann` is a different name, but it must not be mistakable for `Ann`.
-    let refused = log_in(&door, "ann", "theirs").await;
+    let refused = log_in(&test_server, "ann", "theirs").await;
     assert!(
         refused.status == 403 && refused.body.contains("another user has the same name"),
         "{refused:?}"
     );
-    assert_eq!(users(&door, &admin).await.len(), 2);
-    let strangers = data(&door, &format!("{USERS}/strangers"), &admin).await;
+    assert_eq!(users(&test_server, &admin).await.len(), 2);
+    let strangers = get_data(&test_server, &format!("{USERS_PATH}/strangers"), &admin).await;
     assert_eq!(
         (&strangers[0]["id"], strangers.as_array().map(Vec::len)),
         (&"ann".into(), Some(1))
@@ -206,22 +211,22 @@ async fn local_user_is_authenticated_only_locally() {
 
     // An administrator links the two accounts.
     let link = put(
-        &door,
-        &format!("{USERS}/link"),
+        &test_server,
+        &format!("{USERS_PATH}/link"),
         "username=Ann&source=ldap&id=ann",
         &admin,
     )
     .await;
     assert_eq!(link.status, 200, "{link:?}");
-    token_of(&door, "ann", "theirs").await;
-    assert_eq!(log_in(&door, "Ann", "correct%20horse").await.status, 403);
+    login_token(&test_server, "ann", "theirs").await;
+    assert_eq!(log_in(&test_server, "Ann", "correct%20horse").await.status, 403);
     assert_eq!(
-        data(&door, &format!("{USERS}/strangers"), &admin).await,
+        get_data(&test_server, &format!("{USERS_PATH}/strangers"), &admin).await,
         serde_json::json!([])
     );
     let last = put(
-        &door,
-        &format!("{USERS}/link"),
+        &test_server,
+        &format!("{USERS_PATH}/link"),
         "username=nacos&source=ldap&id=nacos",
         &admin,
     )
@@ -230,39 +235,39 @@ async fn local_user_is_authenticated_only_locally() {
         last.body.contains("cannot remove the last administrator"),
         "{last:?}"
     );
-    door.close().await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_and_locked_users_are_rejected() {
-    let directory = MockDirectory::with(&[ldap_account("ann", "one", "ops")]).await;
-    let door = server(&directory).await;
-    let admin = token(&door, "nacos").await;
+    let directory = MockDirectory::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let test_server = server(&directory).await;
+    let admin = token(&test_server, "nacos").await;
     for (user, password) in [("ann", "wrong"), ("eve", "one"), ("*", "one"), ("ann", "%20")] {
-        assert_eq!(log_in(&door, user, password).await.status, 403, "{user}");
+        assert_eq!(log_in(&test_server, user, password).await.status, 403, "{user}");
     }
-    assert_eq!(users(&door, &admin).await.len(), 1);
-    let ann = token_of(&door, "ann", "one").await;
+    assert_eq!(users(&test_server, &admin).await.len(), 1);
+    let ann = login_token(&test_server, "ann", "one").await;
     // The user is an administrator through her group, but does not count as the last administrator.
     let lock = |locked: bool| format!("username=ann&locked={locked}");
-    let locked = put(&door, &format!("{USERS}/lock"), &lock(true), &admin).await;
+    let locked = put(&test_server, &format!("{USERS_PATH}/lock"), &lock(true), &admin).await;
     assert_eq!(locked.status, 200, "{locked:?}");
     assert_eq!(
-        get(&door, CONFIG, &ann).await.status,
+        get(&test_server, CONFIG_PATH, &ann).await.status,
         403,
         "her token ends at once"
     );
-    let refused = log_in(&door, "ann", "one").await;
+    let refused = log_in(&test_server, "ann", "one").await;
     assert!(
         refused.status == 403 && refused.body.contains("is locked"),
         "{refused:?}"
     );
-    put(&door, &format!("{USERS}/lock"), &lock(false), &admin).await;
-    assert_eq!(get(&door, CONFIG, &ann).await.status, 403);
-    let ann = token_of(&door, "ann", "one").await;
+    put(&test_server, &format!("{USERS_PATH}/lock"), &lock(false), &admin).await;
+    assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 403);
+    let ann = login_token(&test_server, "ann", "one").await;
     // A local password would outlive the external account.
     let own = put(
-        &door,
+        &test_server,
         "/nacos/v1/auth/users",
         "username=ann&newPassword=long-enough",
         &ann,
@@ -274,49 +279,53 @@ async fn unknown_and_locked_users_are_rejected() {
     );
     let delete =
         format!("DELETE /nacos/v1/auth/users?username=ann&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-    assert_eq!(door.raw(delete).await.status, 200, "mapped roles keep nobody");
-    assert_eq!(get(&door, CONFIG, &ann).await.status, 403);
-    token_of(&door, "ann", "one").await;
-    door.close().await;
+    assert_eq!(
+        test_server.send_raw(delete).await.status,
+        200,
+        "mapped roles keep nobody"
+    );
+    assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 403);
+    login_token(&test_server, "ann", "one").await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ldap_outage_locks_no_user_out() {
-    let directory = MockDirectory::with(&[
+    let directory = MockDirectory::start_with_entries(&[
         ldap_account("ann", "one", "ops"),
         ldap_account("bob", "two", "ops"),
     ])
     .await;
-    let door = server(&directory).await;
-    let ann = token_of(&door, "ann", "one").await;
+    let test_server = server(&directory).await;
+    let ann = login_token(&test_server, "ann", "one").await;
     directory.stop().await;
-    assert_eq!(get(&door, CONFIG, &ann).await.status, 404);
-    token_of(&door, "ann", "one").await;
+    assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 404);
+    login_token(&test_server, "ann", "one").await;
     for _ in 0..60 {
-        let answer = log_in(&door, "bob", "two").await;
+        let answer = log_in(&test_server, "bob", "two").await;
         assert_eq!(answer.status, 503, "it is no wrong password: {answer:?}");
     }
-    token(&door, "nacos").await;
-    door.close().await;
+    token(&test_server, "nacos").await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_administrator_must_be_local() {
-    let directory = MockDirectory::with(&[ldap_account("ann", "one", "ops")]).await;
+    let directory = MockDirectory::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
-        ("RNACOS_LDAP_BIND_DN", directory::ACCOUNT),
+        ("RNACOS_LDAP_BIND_DN", directory::BIND_DN),
         ("RNACOS_LDAP_BIND_PASSWORD", directory::PASSWORD),
-        ("RNACOS_LDAP_USER_BASE_DN", BASE),
+        ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops"),
     ];
-    let door = TestServer::open(&settings).await;
-    let answer = log_in(&door, "ann", "one").await;
+    let server = TestServer::open(&settings).await;
+    let answer = log_in(&server, "ann", "one").await;
     assert!(answer.body.contains("AUTH_DISABLED"), "{answer:?}");
     assert_eq!(directory.request_counts(), (0, 0));
-    let users = door.get(&format!("{USERS}?pageNo=1&pageSize=9")).await;
+    let users = server.get(&format!("{USERS_PATH}?pageNo=1&pageSize=9")).await;
     assert_eq!(users.status, 403);
-    door.close().await;
+    server.close().await;
 }

@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 /// Sends a request for one config, and returns the response body.
-async fn ask(at: SocketAddr, method: &str, more: &str) -> String {
+async fn send_config_request(at: SocketAddr, method: &str, more: &str) -> String {
     let request = format!(
         "{method} /nacos/v1/cs/configs?dataId=d&group=g{more} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
     );
@@ -22,13 +22,13 @@ async fn ask(at: SocketAddr, method: &str, more: &str) -> String {
 }
 
 async fn publish_and_read(at: SocketAddr) {
-    assert_eq!(ask(at, "POST", "&content=hello").await, "true");
-    assert_eq!(ask(at, "GET", "").await, "hello");
+    assert_eq!(send_config_request(at, "POST", "&content=hello").await, "true");
+    assert_eq!(send_config_request(at, "GET", "").await, "hello");
 }
 
-fn on_free_ports(folder: &tempfile::TempDir) -> [(&str, &str); 3] {
+fn free_port_settings(dir: &tempfile::TempDir) -> [(&str, &str); 3] {
     [
-        ("RNACOS_DATA_DIR", folder.path().to_str().expect("UTF-8")),
+        ("RNACOS_DATA_DIR", dir.path().to_str().expect("UTF-8")),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
         ("RNACOS_HTTP_PORT", "0"),
     ]
@@ -42,12 +42,12 @@ mod version_0_1 {
     use rnacos::settings::{Mistakes, Origin, Settings};
     use rnacos::state::FEATURE_LEVEL_MAX;
 
-    use super::{TEST_TIMEOUT, on_free_ports, publish_and_read};
+    use super::{TEST_TIMEOUT, free_port_settings, publish_and_read};
 
     #[tokio::test]
     async fn embedded_server_starts_serves_and_stops() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let settings = Settings::with(&on_free_ports(&folder)).expect("settings");
+        let dir = tempfile::tempdir().expect("a folder");
+        let settings = Settings::with(&free_port_settings(&dir)).expect("settings");
         let tuning = Tuning {
             feature_level: FEATURE_LEVEL_MAX,
             ..Tuning::default()
@@ -69,15 +69,15 @@ mod version_0_1 {
         assert_ne!(server.grpc_address().port(), 0);
 
         let refused = Server::start(settings).await.expect_err("the folder is in use");
-        assert!(with_causes(refused.as_ref()).contains(&*folder.path().to_string_lossy()));
+        assert!(with_causes(refused.as_ref()).contains(&*dir.path().to_string_lossy()));
         assert!(server.stop().await);
     }
 
     #[test]
     fn invalid_setting_is_reported_to_caller() {
-        let Mistakes(mistakes) = Settings::with(&[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
-        let given: &Option<(String, Origin)> = &mistakes[0].given;
-        assert_eq!(mistakes[0].name, "RNACOS_HTTP_PORT");
+        let Mistakes(errors) = Settings::with(&[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
+        let given: &Option<(String, Origin)> = &errors[0].given;
+        assert_eq!(errors[0].name, "RNACOS_HTTP_PORT");
         assert_eq!(given.as_ref().expect("a value").0, "x");
     }
 }
@@ -91,13 +91,13 @@ mod version_0_2 {
     use rnacos::settings::{self, Action, Invocation, LogFormat, Refusal};
     use rnacos::telemetry;
 
-    use super::{on_free_ports, publish_and_read};
+    use super::{free_port_settings, publish_and_read};
 
     // These read or change process-wide state, so only their signatures are checked here.
     const _: fn() -> Result<Invocation, Refusal> = settings::from_process;
     const _: fn(&str, LogFormat) -> Result<telemetry::Guard, String> = telemetry::start;
 
-    fn read(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Invocation, Refusal> {
+    fn read_settings(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Invocation, Refusal> {
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
         let environment: BTreeMap<_, _> = environment.iter().map(owned).collect();
         settings::read(arguments, environment, |_| Err(ErrorKind::NotFound.into()))
@@ -105,8 +105,8 @@ mod version_0_2 {
 
     #[tokio::test]
     async fn settings_are_read_from_flags_and_environment() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let invocation = read(&["mine", "--log-format", "json"], &on_free_ports(&folder));
+        let dir = tempfile::tempdir().expect("a folder");
+        let invocation = read_settings(&["mine", "--log-format", "json"], &free_port_settings(&dir));
         let Invocation { action, settings, .. } = invocation.expect("settings");
         assert_eq!(action, Action::Serve);
         assert_eq!(settings.operation.log_format, LogFormat::Json);
@@ -124,18 +124,18 @@ mod version_0_2 {
 
     #[test]
     fn requested_action_is_reported_to_caller() {
-        let print = read(&["mine", "--print-settings"], &[]).expect("settings");
+        let print = read_settings(&["mine", "--print-settings"], &[]).expect("settings");
         assert_eq!(print.action, Action::PrintSettings);
         assert!(print.printed.contains("RNACOS_HTTP_PORT"));
         assert_ne!(
-            read(&["mine", "health"], &[]).expect("settings").action,
+            read_settings(&["mine", "health"], &[]).expect("settings").action,
             Action::Serve
         );
         assert!(matches!(
-            read(&["mine", "--nothing"], &[]),
+            read_settings(&["mine", "--nothing"], &[]),
             Err(Refusal::CommandLine(_))
         ));
-        let refusal = read(&["mine"], &[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
+        let refusal = read_settings(&["mine"], &[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
         assert!(matches!(refusal, Refusal::Mistakes(_)));
         assert!(refusal.to_string().contains("RNACOS_HTTP_PORT"));
     }
@@ -149,12 +149,12 @@ mod version_0_3 {
     use engine::settings::{self, Loaded};
     use rnacos::server::Server;
 
-    use super::{on_free_ports, publish_and_read};
+    use super::{free_port_settings, publish_and_read};
 
     #[tokio::test]
     async fn embedded_server_starts_serves_and_stops() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let flags = on_free_ports(&folder).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let dir = tempfile::tempdir().expect("a folder");
+        let flags = free_port_settings(&dir).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let loaded = settings::read(flags.into(), BTreeMap::new(), None, settings::read_file);
         let Loaded { settings, .. } = loaded.expect("settings");
         let started = Server::start(settings).await;

@@ -3,8 +3,10 @@
 
 mod polls;
 
-use self::polls::{CONFIGS, LISTENER, Link, Node, entry, entry_in, form};
-use support::wait::until;
+use self::polls::{
+    CONFIGS_PATH, LISTENER_PATH, Link, Node, form, listening_entry, namespaced_listening_entry,
+};
+use support::wait::wait_until;
 
 /// A poll that misses a change ends without a result, so it cannot pass by accident.
 #[tokio::test(flavor = "multi_thread")]
@@ -13,19 +15,20 @@ async fn change_wakes_poll_and_reports_only_changed_config() {
     let client = node.client();
     client.publish("", "a", "1").await;
     client.publish("", "b", "1").await;
-    let poll = client.spawn_poll(&(entry("a", "1") + &entry("b", "1") + &entry("none", "")));
-    client.until_waiting(1).await;
+    let poll = client
+        .spawn_poll(&(listening_entry("a", "1") + &listening_entry("b", "1") + &listening_entry("none", "")));
+    client.wait_for_pending_polls(1).await;
     client.publish("", "other", "1").await;
     client.publish("", "b", "2").await;
     assert_eq!(poll.await.unwrap(), "b|g;");
-    client.until_waiting(0).await;
+    client.wait_for_pending_polls(0).await;
 
-    let poll = client.spawn_poll(&(entry("a", "1") + &entry("none", "")));
-    client.until_waiting(1).await;
+    let poll = client.spawn_poll(&(listening_entry("a", "1") + &listening_entry("none", "")));
+    client.wait_for_pending_polls(1).await;
     client.remove("a").await;
     assert_eq!(poll.await.unwrap(), "a|g;", "a removal is a change");
-    let poll = client.spawn_poll(&entry("none", ""));
-    client.until_waiting(1).await;
+    let poll = client.spawn_poll(&listening_entry("none", ""));
+    client.wait_for_pending_polls(1).await;
     client.publish("", "none", "1").await;
     assert_eq!(poll.await.unwrap(), "none|g;", "so is a first publish");
     let metrics = client.send("GET", "/metrics", "").await.body;
@@ -40,20 +43,20 @@ async fn every_namespace_spelling_is_accepted_and_echoed() {
     let client = node.client();
     client.publish("", "a", "1").await;
     client.publish("dev", "a", "1").await;
-    let all = entry("a", "0")
-        + &entry_in("public", "a", "0")
-        + &entry_in("dev", "a", "0")
-        + &entry_in("", "a", "0");
+    let all = listening_entry("a", "0")
+        + &namespaced_listening_entry("public", "a", "0")
+        + &namespaced_listening_entry("dev", "a", "0")
+        + &namespaced_listening_entry("", "a", "0");
     assert_eq!(client.poll(&all).await, "a|g;a|g|public;a|g|dev;a|g;");
 
-    let public = client.spawn_poll(&entry_in("public", "a", "1"));
-    let blank = client.spawn_poll(&entry("a", "1"));
-    let dev = client.spawn_poll(&entry_in("dev", "a", "1"));
-    client.until_waiting(3).await;
+    let public = client.spawn_poll(&namespaced_listening_entry("public", "a", "1"));
+    let blank = client.spawn_poll(&listening_entry("a", "1"));
+    let dev = client.spawn_poll(&namespaced_listening_entry("dev", "a", "1"));
+    client.wait_for_pending_polls(3).await;
     client.publish("public", "a", "2").await;
     assert_eq!(public.await.unwrap(), "a|g|public;");
     assert_eq!(blank.await.unwrap(), "a|g;");
-    client.until_waiting(1).await;
+    client.wait_for_pending_polls(1).await;
     client.publish("dev", "a", "2").await;
     assert_eq!(dev.await.unwrap(), "a|g|dev;");
     node.stop().await;
@@ -64,18 +67,18 @@ async fn gray_versions_wake_only_matching_clients() {
     let node = Node::start(&[]).await;
     let client = node.client();
     client.publish("", "a", "1").await;
-    let chosen = client.with("x-forwarded-for", "10.0.0.1");
-    let tagged = client.with("vipserver-tag", "t1");
-    let beta = chosen.spawn_poll(&entry("a", "1"));
-    let tag = tagged.spawn_poll(&entry("a", "1"));
-    let formal = client.spawn_poll(&entry("a", "1"));
-    client.until_waiting(3).await;
-    let publish = format!("{CONFIGS}?group=g&dataId=a");
-    let with_ips = client.with("betaips", "10.0.0.1");
+    let chosen = client.with_header("x-forwarded-for", "10.0.0.1");
+    let tagged = client.with_header("vipserver-tag", "t1");
+    let beta = chosen.spawn_poll(&listening_entry("a", "1"));
+    let tag = tagged.spawn_poll(&listening_entry("a", "1"));
+    let formal = client.spawn_poll(&listening_entry("a", "1"));
+    client.wait_for_pending_polls(3).await;
+    let publish = format!("{CONFIGS_PATH}?group=g&dataId=a");
+    let with_ips = client.with_header("betaips", "10.0.0.1");
     assert_eq!(with_ips.send("POST", &publish, "content=beta").await.body, "true");
     assert_eq!(beta.await.unwrap(), "a|g;");
     assert_eq!(chosen.read("a").await.as_deref(), Some("beta"));
-    client.until_waiting(2).await;
+    client.wait_for_pending_polls(2).await;
     assert_eq!(
         client.send("POST", &publish, "content=tag&tag=t1").await.body,
         "true"
@@ -83,11 +86,11 @@ async fn gray_versions_wake_only_matching_clients() {
     assert_eq!(tag.await.unwrap(), "a|g;");
 
     // Clients that get a gray version are not notified of a change to the stable version.
-    let beta = chosen.spawn_poll(&entry("a", "beta"));
-    client.until_waiting(2).await;
+    let beta = chosen.spawn_poll(&listening_entry("a", "beta"));
+    client.wait_for_pending_polls(2).await;
     client.publish("", "a", "2").await;
     assert_eq!(formal.await.unwrap(), "a|g;");
-    client.until_waiting(1).await;
+    client.wait_for_pending_polls(1).await;
     let stop = format!("{publish}&beta=true");
     assert_eq!(client.send("DELETE", &stop, "").await.status, 200);
     assert_eq!(beta.await.unwrap(), "a|g;");
@@ -103,21 +106,27 @@ async fn one_poll_handles_thousands_of_configs() {
     let names = (0..3_000).map(|number| format!("d{number}"));
     let has: String = names
         .clone()
-        .map(|name| entry(&name, if name == "d2999" { "1" } else { "" }))
+        .map(|name| listening_entry(&name, if name == "d2999" { "1" } else { "" }))
         .collect();
     let poll = client.spawn_poll(&has);
-    client.until_waiting(1).await;
+    client.wait_for_pending_polls(1).await;
     client.publish("", "d1234", "1").await;
     assert_eq!(poll.await.unwrap(), "d1234|g;");
-    let wrong: String = names.map(|name| entry(&name, "wrong")).collect();
+    let wrong: String = names.map(|name| listening_entry(&name, "wrong")).collect();
     assert_eq!(client.poll(&wrong).await.matches(';').count(), 3_000);
-    let too_many = entry("a", "").repeat(10_001);
-    let refused = client.peek(&too_many).await;
+    let too_many = listening_entry("a", "").repeat(10_001);
+    let refused = client.poll_without_waiting(&too_many).await;
     assert_eq!(
         (refused.status, refused.body.as_str()),
         (400, "caused: invalid probeModify;")
     );
-    assert_eq!(client.peek(&entry("a", "").repeat(10_000)).await.status, 200);
+    assert_eq!(
+        client
+            .poll_without_waiting(&listening_entry("a", "").repeat(10_000))
+            .await
+            .status,
+        200
+    );
     node.stop().await;
 }
 
@@ -134,7 +143,7 @@ async fn no_update_is_lost_under_concurrent_publishes() {
             tokio::spawn(async move {
                 let (mut has, mut seen) = ("0-0".to_owned(), 0);
                 while has != "last" {
-                    assert_eq!(client.poll(&entry("a", &has)).await, "a|g;");
+                    assert_eq!(client.poll(&listening_entry("a", &has)).await, "a|g;");
                     has = client.read("a").await.expect("it is there");
                     seen += 1;
                 }
@@ -165,14 +174,14 @@ async fn no_update_is_lost_under_concurrent_publishes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_and_their_configs_are_reported() {
     let node = Node::start(&[]).await;
-    let client = node.client().with("x-forwarded-for", "10.0.0.7");
+    let client = node.client().with_header("x-forwarded-for", "10.0.0.7");
     client.publish("", "a", "1").await;
-    let poll = client.spawn_poll(&(entry("a", "1") + &entry_in("dev", "b", "")));
-    client.until_waiting(1).await;
+    let poll = client.spawn_poll(&(listening_entry("a", "1") + &namespaced_listening_entry("dev", "b", "")));
+    client.wait_for_pending_polls(1).await;
     let ask = async |target: &str| client.send("GET", target, "").await.body;
     let md5 = "c4ca4238a0b923820dcc509a6f75849b";
     assert_eq!(
-        ask(&format!("{LISTENER}?dataId=a&group=g")).await,
+        ask(&format!("{LISTENER_PATH}?dataId=a&group=g")).await,
         format!(r#"{{"collectStatus":200,"lisentersGroupkeyStatus":{{"10.0.0.7":"{md5}"}}}}"#)
     );
     let by_ip = async |rest: &str| ask(&format!("/nacos/v1/cs/listener?ip=10.0.0.7{rest}")).await;
@@ -185,7 +194,7 @@ async fn listeners_and_their_configs_are_reported() {
     );
     client.publish("dev", "b", "1").await;
     assert_eq!(poll.await.unwrap(), "b|g|dev;");
-    client.until_waiting(0).await;
+    client.wait_for_pending_polls(0).await;
     assert_eq!(by_ip("&all=true").await, told("{}"));
     node.stop().await;
 }
@@ -194,13 +203,13 @@ async fn listeners_and_their_configs_are_reported() {
 async fn disconnected_client_is_removed() {
     let node = Node::start(&[]).await;
     let client = node.client();
-    let poll = client.spawn_poll(&entry("a", ""));
-    client.until_waiting(1).await;
+    let poll = client.spawn_poll(&listening_entry("a", ""));
+    client.wait_for_pending_polls(1).await;
     poll.abort();
-    client.until_waiting(0).await;
+    client.wait_for_pending_polls(0).await;
     // Only the request for the metrics itself is in progress.
     let alone = "\nrnacos_http_requests_in_flight 1\n";
-    until("nothing is in flight", async || {
+    wait_until("nothing is in flight", async || {
         client.send("GET", "/metrics", "").await.body.contains(alone)
     })
     .await;
@@ -211,8 +220,10 @@ async fn disconnected_client_is_removed() {
 async fn shutdown_ends_polls_immediately() {
     let node = Node::start(&[]).await;
     let client = node.client();
-    let polls: Vec<_> = (0..3).map(|_| client.spawn_poll(&entry("a", ""))).collect();
-    client.until_waiting(3).await;
+    let polls: Vec<_> = (0..3)
+        .map(|_| client.spawn_poll(&listening_entry("a", "")))
+        .collect();
+    client.wait_for_pending_polls(3).await;
     // `stop` fails if requests are still in flight after the shutdown timeout, which is shorter than a poll.
     node.stop().await;
     for poll in polls {
@@ -242,18 +253,23 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
         ("Listening-Configs=%ff%02g%02%01", 400),
         ("Listening-Configs=%02g%02%01", 400),
     ] {
-        let answer = client.send("POST", LISTENER, form).await;
+        let answer = client.send("POST", LISTENER_PATH, form).await;
         assert_eq!(answer.status, status, "{form}: {}", answer.body);
     }
-    let never = client.with("long-pulling-timeout", "never");
+    let never = client.with_header("long-pulling-timeout", "never");
     assert_eq!(
-        never.send("POST", LISTENER, &form(&entry("a", "1"))).await.status,
+        never
+            .send("POST", LISTENER_PATH, &form(&listening_entry("a", "1")))
+            .await
+            .status,
         400
     );
 
-    let unchanged = client.peek(&entry("a", "1")).await;
+    let unchanged = client.poll_without_waiting(&listening_entry("a", "1")).await;
     assert_eq!((unchanged.status, unchanged.body.as_str()), (200, ""));
-    let short = client.send("POST", LISTENER, &form(&entry("a", "0"))).await;
+    let short = client
+        .send("POST", LISTENER_PATH, &form(&listening_entry("a", "0")))
+        .await;
     assert_eq!(short.body, "a%02g%01\n");
     let header = |name: &str| short.headers.get(name).and_then(|value| value.to_str().ok());
     assert_eq!(header("probe-modify-response"), Some("a:g;"));
@@ -279,19 +295,19 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
     .await;
     link.set_target(third.server.grpc_address());
     let (writer, follower) = (first.client(), third.client());
-    until("three voters", async || {
+    wait_until("three voters", async || {
         let raft = writer.send("GET", "/nacos/v1/raft/metrics", "").await.body;
         raft.contains(r#""members":[1,2,3]"#)
     })
     .await;
 
     writer.publish("", "a", "1").await;
-    until("the follower has it", async || {
+    wait_until("the follower has it", async || {
         follower.read("a").await.as_deref() == Some("1")
     })
     .await;
-    let poll = follower.spawn_poll(&entry("a", "1"));
-    follower.until_waiting(1).await;
+    let poll = follower.spawn_poll(&listening_entry("a", "1"));
+    follower.wait_for_pending_polls(1).await;
     writer.publish("", "a", "2").await;
     assert_eq!(poll.await.unwrap(), "a|g;");
     assert_eq!(
@@ -300,20 +316,23 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
         "told after it can be read"
     );
 
-    link.cut(true);
+    link.set_partitioned(true);
     writer.publish("", "a", "3").await;
     assert_eq!(follower.read("a").await.as_deref(), Some("2"), "it lags");
-    let told = follower.peek(&entry("a", "3")).await;
-    assert_eq!(told.status, 503, "{}", told.body);
+    let reported = follower.poll_without_waiting(&listening_entry("a", "3")).await;
+    assert_eq!(reported.status, 503, "{}", reported.body);
     assert_eq!(
-        follower.peek(&entry("a", "2")).await.body,
+        follower
+            .poll_without_waiting(&listening_entry("a", "2"))
+            .await
+            .body,
         "",
         "nothing differs as far as it knows"
     );
-    let poll = follower.spawn_poll(&entry("a", "3"));
-    follower.until_waiting(1).await;
-    link.cut(false);
-    until("the follower catches up", async || {
+    let poll = follower.spawn_poll(&listening_entry("a", "3"));
+    follower.wait_for_pending_polls(1).await;
+    link.set_partitioned(false);
+    wait_until("the follower catches up", async || {
         follower.read("a").await.as_deref() == Some("3")
     })
     .await;

@@ -9,19 +9,19 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::cluster::Cluster;
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 
 async fn exchange(http: SocketAddr, request: &str) -> String {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut answer = String::new();
-    within("an answer", socket.read_to_string(&mut answer))
+    with_timeout("an answer", socket.read_to_string(&mut answer))
         .await
         .expect("an answer");
     answer
 }
 
-async fn page(http: SocketAddr) -> String {
+async fn metrics_page(http: SocketAddr) -> String {
     exchange(
         http,
         "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n",
@@ -38,7 +38,7 @@ async fn publish(http: SocketAddr, number: u32) {
 }
 
 /// Returns the value of the metric line that begins with `name`.
-fn value(page: &str, name: &str) -> f64 {
+fn metric_value(page: &str, name: &str) -> f64 {
     let line = page
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
@@ -49,14 +49,14 @@ fn value(page: &str, name: &str) -> f64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_metrics_cover_every_queue_cursor_and_peer() {
-    let cluster = Cluster::of(3, Tuning::default()).await;
-    for (number, http) in (0..).zip(cluster.http().repeat(4)) {
+    let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    for (number, http) in (0..).zip(cluster.http_addresses().repeat(4)) {
         publish(http, number).await;
     }
-    cluster.settle().await;
+    cluster.wait_until_applied().await;
     let leader = cluster.leader().await;
-    for (id, http) in (1..).zip(cluster.http()) {
-        let page = page(http).await;
+    for (id, http) in (1..).zip(cluster.http_addresses()) {
+        let page = metrics_page(http).await;
         for family in FAMILIES {
             let is_leaders = family.help.ends_with("(leader only).");
             assert!(
@@ -65,39 +65,39 @@ async fn cluster_metrics_cover_every_queue_cursor_and_peer() {
                 family.name
             );
         }
-        let cursor = |name: &str| value(&page, &format!("rnacos_raft_{name}_index"));
+        let cursor = |name: &str| metric_value(&page, &format!("rnacos_raft_{name}_index"));
         assert!(cursor("base") <= cursor("applied"));
         assert!(cursor("applied") <= cursor("committed"));
         assert!(cursor("committed") <= cursor("last") && cursor("durable") <= cursor("last"));
-        assert!(value(&page, "rnacos_log_syncs_total") >= 1.0);
-        assert!(value(&page, "rnacos_log_sync_duration_seconds_count") >= 1.0);
-        assert!(value(&page, "rnacos_log_batch_entries_count") >= 1.0);
-        assert!(value(&page, "rnacos_log_entries_total") >= 12.0);
+        assert!(metric_value(&page, "rnacos_log_syncs_total") >= 1.0);
+        assert!(metric_value(&page, "rnacos_log_sync_duration_seconds_count") >= 1.0);
+        assert!(metric_value(&page, "rnacos_log_batch_entries_count") >= 1.0);
+        assert!(metric_value(&page, "rnacos_log_entries_total") >= 12.0);
         for queue in ["peer_messages", "requests", "completions", "log", "apply", "load"] {
-            let length = value(&page, &format!("rnacos_queue_length{{queue=\"{queue}\"}}"));
+            let length = metric_value(&page, &format!("rnacos_queue_length{{queue=\"{queue}\"}}"));
             assert!(length < 100.0, "{queue}: {length} on an idle node");
         }
         for peer in (1..=3).filter(|peer| *peer != id) {
             for lane in ["control", "log"] {
                 let labels = format!("{{peer=\"{peer}\",lane=\"{lane}\"}}");
-                assert!((value(&page, &format!("rnacos_peer_connected{labels}")) - 1.0).abs() < 0.1);
-                assert!(value(&page, &format!("rnacos_peer_connects_total{labels}")) >= 1.0);
+                assert!((metric_value(&page, &format!("rnacos_peer_connected{labels}")) - 1.0).abs() < 0.1);
+                assert!(metric_value(&page, &format!("rnacos_peer_connects_total{labels}")) >= 1.0);
             }
         }
     }
-    is_caught_up(&cluster, leader).await;
+    wait_for_followers(&cluster, leader).await;
     cluster.stop().await;
 }
 
 /// Waits until, according to the leader's metrics, every follower has synced the whole log.
-async fn is_caught_up(cluster: &Cluster, leader: u64) {
+async fn wait_for_followers(cluster: &Cluster, leader: u64) {
     let position = usize::try_from(leader - 1).expect("small");
-    let http = cluster.http()[position];
-    until("followers catch up", async || {
-        let page = page(http).await;
-        let last = value(&page, "rnacos_raft_last_index");
+    let http = cluster.http_addresses()[position];
+    wait_until("followers catch up", async || {
+        let page = metrics_page(http).await;
+        let last = metric_value(&page, "rnacos_raft_last_index");
         let matched = |peer: &u64| {
-            value(
+            metric_value(
                 &page,
                 &format!("rnacos_raft_peer_matched_index{{peer=\"{peer}\"}}"),
             )

@@ -10,13 +10,13 @@ use domain::state::{Command, NamingCommand, Outcome};
 use engine::clock;
 use engine::settings::Settings;
 use rnacos::server::Server;
-use support::wait::{TEST_TIMEOUT, until, within};
+use support::wait::{TEST_TIMEOUT, wait_until, with_timeout};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-async fn start(folder: &TempDir) -> Server {
-    let dir = folder.path().display().to_string();
+async fn start(directory: &TempDir) -> Server {
+    let dir = directory.path().display().to_string();
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", dir.as_str()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -40,14 +40,14 @@ fn service() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "DEFAULT_GROUP", "p")
 }
 
-fn at(port: u16) -> Endpoint {
+fn endpoint_with_port(port: u16) -> Endpoint {
     Endpoint::new("127.0.0.1", port, "")
 }
 
-fn put(port: u16, healthy: bool) -> Command {
+fn put_instance_command(port: u16, healthy: bool) -> Command {
     Command::Naming(NamingCommand::InstancePut {
         service: service(),
-        endpoint: at(port),
+        endpoint: endpoint_with_port(port),
         persistent: StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy,
@@ -56,18 +56,18 @@ fn put(port: u16, healthy: bool) -> Command {
 }
 
 /// Port, weight and health of every instance; `None` if the node does not know yet.
-async fn listed(http: SocketAddr) -> Option<Vec<(u64, f64, bool)>> {
-    list_of(http, "p").await
+async fn listed_instances(http: SocketAddr) -> Option<Vec<(u64, f64, bool)>> {
+    list_service_instances(http, "p").await
 }
 
-async fn list_of(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> {
+async fn list_service_instances(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     let request = format!(
         "GET /nacos/v1/ns/instance/list?serviceName={name} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"
     );
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut answer = String::new();
-    within("an answer", socket.read_to_string(&mut answer))
+    with_timeout("an answer", socket.read_to_string(&mut answer))
         .await
         .expect("an answer");
     let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
@@ -91,8 +91,8 @@ async fn list_of(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> 
 
 async fn wait_until_listed(server: &Server, wanted: &[(u64, f64, bool)]) {
     let http = server.http_address();
-    until(&format!("{wanted:?} is listed"), async || {
-        let found = listed(http).await;
+    wait_until(&format!("{wanted:?} is listed"), async || {
+        let found = listed_instances(http).await;
         (found.as_deref() == Some(wanted)).then_some(()).ok_or(found)
     })
     .await;
@@ -110,8 +110,8 @@ fn closed_port() -> (TcpSocket, u16) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_checked_and_survive_restart() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let server = start(&folder).await;
+    let dir = tempfile::tempdir().expect("a folder");
+    let server = start(&dir).await;
     // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
         check_port: 80,
@@ -130,13 +130,16 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     let alive_port = alive.local_addr().expect("its address").port();
     let (dead, dead_port) = closed_port();
     assert_eq!(
-        propose(&server, put(alive_port, false)).await,
+        propose(&server, put_instance_command(alive_port, false)).await,
         Outcome::NamingDone
     );
-    assert_eq!(propose(&server, put(dead_port, true)).await, Outcome::NamingDone);
+    assert_eq!(
+        propose(&server, put_instance_command(dead_port, true)).await,
+        Outcome::NamingDone
+    );
     let patch = Command::Naming(NamingCommand::OverridePut {
         service: service(),
-        endpoints: vec![at(alive_port)],
+        endpoints: vec![endpoint_with_port(alive_port)],
         patch: OverridePatch {
             weight: Some(3.0),
             ..OverridePatch::default()
@@ -151,7 +154,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         (alive_port.into(), 3.0, false),
         (dead_port.into(), 1.0, true),
     ]);
-    assert_eq!(listed(server.http_address()).await, Some(registered));
+    assert_eq!(listed_instances(server.http_address()).await, Some(registered));
     // From here on the instances are checked.
     let checked = Command::Naming(NamingCommand::ClusterPut {
         service: service(),
@@ -170,7 +173,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     wait_until_listed(&server, &found).await;
     assert!(server.stop().await);
     // The results of the checks are in the log. So a restarted node knows them before its first check.
-    let server = start(&folder).await;
+    let server = start(&dir).await;
     wait_until_listed(&server, &found).await;
     drop((alive, dead));
     assert!(server.stop().await);
@@ -180,18 +183,21 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
 /// listed as soon as the node is the leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_without_waiting_for_clients() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let server = start(&folder).await;
-    assert_eq!(propose(&server, put(80, true)).await, Outcome::NamingDone);
+    let dir = tempfile::tempdir().expect("a folder");
+    let server = start(&dir).await;
+    assert_eq!(
+        propose(&server, put_instance_command(80, true)).await,
+        Outcome::NamingDone
+    );
     assert!(server.stop().await);
     // If this file is corrupt, the node must assume that it had clients before.
-    std::fs::write(folder.path().join("naming"), "damaged").expect("it is written");
-    let server = start(&folder).await;
+    std::fs::write(dir.path().join("naming"), "damaged").expect("it is written");
+    let server = start(&dir).await;
     let http = server.http_address();
-    assert_eq!(list_of(http, "somebody-elses").await, None);
-    let first = until("an answer", async || listed(http).await).await;
+    assert_eq!(list_service_instances(http, "somebody-elses").await, None);
+    let first = wait_until("an answer", async || listed_instances(http).await).await;
     assert_eq!(
-        list_of(http, "somebody-elses").await,
+        list_service_instances(http, "somebody-elses").await,
         None,
         "the registry is still waiting for clients"
     );

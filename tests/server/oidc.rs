@@ -5,14 +5,14 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, administrator, login, post, token, user};
+use support::accounts::{PASSWORD, admin_token, create_user, login_form, post, token};
 use support::grpc_node::Client;
-use support::provider::{CALLBACK, CLIENT, MockProvider, SECRET};
+use support::provider::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::{HttpResponse, TestServer};
 
-const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
-const USERS: &str = "/nacos/v3/console/rnacos/access/users";
-const OIDC_LOGIN: &str = "/v3/auth/oidc/login?here=1";
+const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const USERS_PATH: &str = "/nacos/v3/console/rnacos/access/users";
+const OIDC_LOGIN_PATH: &str = "/v3/auth/oidc/login?here=1";
 
 /// Starts a server that requires authentication everywhere and uses this provider.
 async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
@@ -20,18 +20,18 @@ async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
-        ("RNACOS_OIDC_CLIENT_ID", CLIENT),
-        ("RNACOS_OIDC_CLIENT_SECRET", SECRET),
-        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK),
+        ("RNACOS_OIDC_CLIENT_ID", CLIENT_ID),
+        ("RNACOS_OIDC_CLIENT_SECRET", CLIENT_SECRET),
+        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
         (
             "RNACOS_OIDC_ROLES",
             "ROLE_ADMIN=ops;shop=shop;shop=client:shop-ci",
         ),
         ("RNACOS_OIDC_AUDIENCE", "api"),
     ];
-    let door = TestServer::open(&[&settings[..], more].concat()).await;
-    administrator(&door).await;
-    door
+    let test_server = TestServer::open(&[&settings[..], more].concat()).await;
+    admin_token(&test_server).await;
+    test_server
 }
 
 /// A simulated browser that stores cookies and does not follow redirects.
@@ -39,7 +39,7 @@ async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
 struct Browser(HashMap<String, String>);
 
 impl Browser {
-    async fn get(&mut self, door: &TestServer, path: &str) -> HttpResponse {
+    async fn get(&mut self, server: &TestServer, path: &str) -> HttpResponse {
         let cookies: Vec<_> = self
             .0
             .iter()
@@ -48,8 +48,8 @@ impl Browser {
         let cookies = cookies.join("; ");
         let request =
             format!("GET {path} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookies}\r\n\r\n");
-        let answer = door.raw(request).await;
-        for cookie in cookies_in(&answer) {
+        let answer = server.send_raw(request).await;
+        for cookie in response_cookies(&answer) {
             let (name, value) = cookie
                 .split(';')
                 .next()
@@ -61,25 +61,25 @@ impl Browser {
     }
 
     /// Runs the login flow through the provider. Returns the console page that it finally redirects to.
-    async fn log_in(&mut self, door: &TestServer, provider: &MockProvider) -> String {
-        let away = self.get(door, OIDC_LOGIN).await;
+    async fn log_in(&mut self, server: &TestServer, provider: &MockProvider) -> String {
+        let away = self.get(server, OIDC_LOGIN_PATH).await;
         let given = provider.log_in(location(&away));
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
-        let back = self.get(door, &format!("/v3/auth/oidc/callback?{query}")).await;
+        let back = self.get(server, &format!("/v3/auth/oidc/callback?{query}")).await;
         location(&back)
             .strip_prefix("../../../#")
             .expect("the console")
             .to_owned()
     }
 
-    async fn session(&mut self, door: &TestServer) -> Value {
-        data(&self.get(door, "/v3/console/rnacos/session").await)
+    async fn session(&mut self, server: &TestServer) -> Value {
+        response_data(&self.get(server, "/v3/console/rnacos/session").await)
     }
 }
 
-fn cookies_in(answer: &HttpResponse) -> Vec<&str> {
+fn response_cookies(answer: &HttpResponse) -> Vec<&str> {
     let lines = answer.head.lines().filter_map(|line| line.split_once(':'));
     lines
         .filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"))
@@ -92,28 +92,28 @@ fn location(answer: &HttpResponse) -> &str {
     answer.header("location").expect("an address")
 }
 
-fn data(answer: &HttpResponse) -> Value {
+fn response_data(answer: &HttpResponse) -> Value {
     assert_eq!(answer.status, 200, "{answer:?}");
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
 }
 
-async fn as_admin(door: &TestServer, admin: &str, path: &str) -> Value {
+async fn get_as_admin(server: &TestServer, admin: &str, path: &str) -> Value {
     let sign = if path.contains('?') { '&' } else { '?' };
-    data(&door.get(&format!("{path}{sign}accessToken={admin}")).await)
+    response_data(&server.get(&format!("{path}{sign}accessToken={admin}")).await)
 }
 
-async fn put(door: &TestServer, path: &str, form: &str, admin: &str) -> HttpResponse {
+async fn put(server: &TestServer, path: &str, form: &str, admin: &str) -> HttpResponse {
     let request = format!("PUT {path}?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-    door.raw(request).await
+    server.send_raw(request).await
 }
 
 /// The user as administrators see it.
-async fn listed(door: &TestServer, admin: &str, name: &str) -> Value {
-    let page = as_admin(
-        door,
+async fn listed_user(server: &TestServer, admin: &str, name: &str) -> Value {
+    let page = get_as_admin(
+        server,
         admin,
-        &format!("{USERS}?pageNo=1&pageSize=9&username={name}"),
+        &format!("{USERS_PATH}?pageNo=1&pageSize=9&username={name}"),
     )
     .await;
     page["pageItems"][0].clone()
@@ -122,15 +122,15 @@ async fn listed(door: &TestServer, admin: &str, name: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn login_flow_uses_registered_address_and_returns_to_own_page() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[]).await;
+    let test_server = server(&provider, &[]).await;
     // A login that starts at another address is first redirected to the address that is registered with the provider.
-    let answer = door.get("/nacos/v3/auth/oidc/login?page=/configs").await;
+    let answer = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
     assert_eq!(
         location(&answer),
         "http://nacos.example.com/v3/auth/oidc/login?here=1&page=%2Fconfigs"
     );
-    let away = door.get(&format!("{OIDC_LOGIN}&page=/configs")).await;
-    let [cookie] = cookies_in(&away)[..] else {
+    let away = test_server.get(&format!("{OIDC_LOGIN_PATH}&page=/configs")).await;
+    let [cookie] = response_cookies(&away)[..] else {
         panic!("{away:?}")
     };
     assert!(
@@ -146,45 +146,47 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
         "\\\\evil.example",
     ] {
         let mut browser = Browser::default();
-        let away = browser.get(&door, &format!("{OIDC_LOGIN}&page={foreign}")).await;
+        let away = browser
+            .get(&test_server, &format!("{OIDC_LOGIN_PATH}&page={foreign}"))
+            .await;
         let given = provider.log_in(location(&away));
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
         let back = browser
-            .get(&door, &format!("/nacos/v3/auth/oidc/callback?{query}"))
+            .get(&test_server, &format!("/nacos/v3/auth/oidc/callback?{query}"))
             .await;
         assert_eq!(location(&back), "../../../#/", "{foreign}");
-        let session = cookies_in(&back);
+        let session = response_cookies(&back);
         assert!(
             session[0].ends_with("HttpOnly; SameSite=Strict") && session[1].contains("Max-Age=0"),
             "{session:?}"
         );
     }
-    door.close().await;
+    test_server.close().await;
 
     let secure = [(
         "RNACOS_OIDC_REDIRECT_URL",
         "https://nacos.example.com/nacos/v3/auth/oidc/callback",
     )];
-    let door = server(&provider, &secure).await;
-    let answer = door.get("/v3/auth/oidc/login").await;
+    let test_server = server(&provider, &secure).await;
+    let answer = test_server.get("/v3/auth/oidc/login").await;
     assert_eq!(
         location(&answer),
         "https://nacos.example.com/nacos/v3/auth/oidc/login?here=1&page=%2F"
     );
-    assert!(cookies_in(&door.get(OIDC_LOGIN).await)[0].ends_with("; Secure"));
-    door.close().await;
+    assert!(response_cookies(&test_server.get(OIDC_LOGIN_PATH).await)[0].ends_with("; Secure"));
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_determine_permissions_at_each_login() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[]).await;
-    let admin = token(&door, "nacos").await;
+    let test_server = server(&provider, &[]).await;
+    let admin = token(&test_server, "nacos").await;
     let mut ann = Browser::default();
-    assert_eq!(ann.log_in(&door, &provider).await, "/");
-    let session = ann.session(&door).await;
+    assert_eq!(ann.log_in(&test_server, &provider).await, "/");
+    let session = ann.session(&test_server).await;
     assert_eq!(
         (&session["user"], &session["isAdministrator"]),
         (&json!("ann"), &json!(false))
@@ -193,7 +195,7 @@ async fn groups_determine_permissions_at_each_login() {
         session["outsider"],
         json!({"administrators": ["nacos"], "lacksGroups": true, "missingClaim": "groups"})
     );
-    let shown = listed(&door, &admin, "ann").await;
+    let shown = listed_user(&test_server, &admin, "ann").await;
     assert_eq!(
         (&shown["source"], &shown["companyName"], &shown["missingClaim"]),
         (&json!(provider.issuer()), &json!("Ann Example"), &json!("groups"))
@@ -204,16 +206,16 @@ async fn groups_determine_permissions_at_each_login() {
     );
 
     provider.set_claims(json!({"preferred_username": "renamed", "groups": ["ops"]}));
-    ann.log_in(&door, &provider).await;
-    let session = ann.session(&door).await;
+    ann.log_in(&test_server, &provider).await;
+    let session = ann.session(&test_server).await;
     assert_eq!(
         (&session["user"], &session["isAdministrator"]),
         (&json!("ann"), &json!(true))
     );
     provider.set_claims(json!({"preferred_username": "ann", "groups": []}));
-    ann.log_in(&door, &provider).await;
-    assert_eq!(ann.session(&door).await["isAdministrator"], false);
-    let audit = as_admin(&door, &admin, "/nacos/v3/console/rnacos/audit?user=ann").await;
+    ann.log_in(&test_server, &provider).await;
+    assert_eq!(ann.session(&test_server).await["isAdministrator"], false);
+    let audit = get_as_admin(&test_server, &admin, "/nacos/v3/console/rnacos/audit?user=ann").await;
     let rows = audit["items"].as_array().expect("rows");
     assert!(
         rows.len() == 3 && rows.iter().all(|row| row["source"] == provider.issuer()),
@@ -221,55 +223,59 @@ async fn groups_determine_permissions_at_each_login() {
     );
 
     let locked = put(
-        &door,
-        &format!("{USERS}/lock"),
+        &test_server,
+        &format!("{USERS_PATH}/lock"),
         "username=ann&locked=true",
         &admin,
     )
     .await;
     assert_eq!(locked.status, 200, "{locked:?}");
     assert_eq!(
-        ann.session(&door).await["user"],
+        ann.session(&test_server).await["user"],
         Value::Null,
         "her login ends at once"
     );
-    assert_eq!(ann.log_in(&door, &provider).await, "/?login=locked");
-    door.close().await;
+    assert_eq!(ann.log_in(&test_server, &provider).await, "/?login=locked");
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn external_account_cannot_take_existing_user_name() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[]).await;
-    let admin = token(&door, "nacos").await;
-    post(&door, "/nacos/v1/auth/users", &login("Bob"), &admin).await;
+    let test_server = server(&provider, &[]).await;
+    let admin = token(&test_server, "nacos").await;
+    post(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
     let mut browser = Browser::default();
     for name in ["NACOS", "bob", "client shop-ci", "token ci"] {
         provider.set_claims(json!({"preferred_username": name, "groups": ["ops"]}));
-        assert_eq!(browser.log_in(&door, &provider).await, "/?login=taken", "{name}");
-        assert_eq!(browser.session(&door).await["user"], Value::Null);
+        assert_eq!(
+            browser.log_in(&test_server, &provider).await,
+            "/?login=taken",
+            "{name}"
+        );
+        assert_eq!(browser.session(&test_server).await["user"], Value::Null);
     }
-    let strangers = as_admin(&door, &admin, &format!("{USERS}/strangers")).await;
+    let strangers = get_as_admin(&test_server, &admin, &format!("{USERS_PATH}/strangers")).await;
     assert_eq!(strangers[0]["id"], "id-1");
     let account = format!("username=Bob&source={}&id=id-1", provider.issuer());
-    let linked = put(&door, &format!("{USERS}/link"), &account, &admin).await;
+    let linked = put(&test_server, &format!("{USERS_PATH}/link"), &account, &admin).await;
     assert_eq!(linked.status, 200, "{linked:?}");
-    assert_eq!(browser.log_in(&door, &provider).await, "/");
-    assert_eq!(browser.session(&door).await["user"], "Bob");
-    door.close().await;
+    assert_eq!(browser.log_in(&test_server, &provider).await, "/");
+    assert_eq!(browser.session(&test_server).await["user"], "Bob");
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unresponsive_provider_ends_no_sessions() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[]).await;
+    let test_server = server(&provider, &[]).await;
     let mut ann = Browser::default();
-    ann.log_in(&door, &provider).await;
-    let away = Browser::default().get(&door, OIDC_LOGIN).await;
+    ann.log_in(&test_server, &provider).await;
+    let away = Browser::default().get(&test_server, OIDC_LOGIN_PATH).await;
     let given = provider.log_in(location(&away));
     provider.stop().await;
     let mut late = Browser::default();
-    for cookie in cookies_in(&away) {
+    for cookie in response_cookies(&away) {
         let (name, rest) = cookie.split_once('=').expect("a pair");
         late.0.insert(
             name.to_owned(),
@@ -279,11 +285,13 @@ async fn unresponsive_provider_ends_no_sessions() {
     let query = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(given)
         .finish();
-    let back = late.get(&door, &format!("/v3/auth/oidc/callback?{query}")).await;
+    let back = late
+        .get(&test_server, &format!("/v3/auth/oidc/callback?{query}"))
+        .await;
     assert_eq!(location(&back), "../../../#/?login=silent");
-    assert_eq!(ann.session(&door).await["user"], "ann");
-    token(&door, "nacos").await;
-    door.close().await;
+    assert_eq!(ann.session(&test_server).await["user"], "ann");
+    token(&test_server, "nacos").await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -292,59 +300,60 @@ async fn first_administrator_cannot_come_from_provider() {
     provider.set_claims(json!({"preferred_username": "ann", "groups": ["ops"]}));
     let settings = [
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
-        ("RNACOS_OIDC_CLIENT_ID", CLIENT),
-        ("RNACOS_OIDC_CLIENT_SECRET", SECRET),
-        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK),
+        ("RNACOS_OIDC_CLIENT_ID", CLIENT_ID),
+        ("RNACOS_OIDC_CLIENT_SECRET", CLIENT_SECRET),
+        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
         ("RNACOS_OIDC_ROLES", "ROLE_ADMIN=ops"),
     ];
-    let door = TestServer::open(&settings).await;
+    let server = TestServer::open(&settings).await;
     let mut browser = Browser::default();
-    assert_eq!(browser.log_in(&door, &provider).await, "/?login=later");
-    let session = browser.session(&door).await;
+    assert_eq!(browser.log_in(&server, &provider).await, "/?login=later");
+    let session = browser.session(&server).await;
     assert_eq!(
         (&session["user"], &session["needsSetup"]),
         (&Value::Null, &json!(true))
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applications_authenticate_with_provider_tokens() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[]).await;
-    let admin = token(&door, "nacos").await;
+    let test_server = server(&provider, &[]).await;
+    let admin = token(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
-        post(&door, "/nacos/v1/auth/permissions", grant, &admin)
+        post(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
             .await
             .status,
         200
     );
     let ask = async |method: &str, target: &str, token: &str| {
-        door.raw(format!(
-            "{method} {target} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {token}\r\n\r\n"
-        ))
-        .await
+        test_server
+            .send_raw(format!(
+                "{method} {target} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {token}\r\n\r\n"
+            ))
+            .await
     };
     let ci = provider.token(json!({"aud": "api", "client_id": "shop-ci"}));
-    let written = ask("POST", &format!("{CONFIG}&content=1"), &ci).await;
+    let written = ask("POST", &format!("{CONFIG_PATH}&content=1"), &ci).await;
     assert_eq!((written.status, &*written.body), (200, "true"), "{written:?}");
-    assert_eq!(ask("GET", CONFIG, &ci).await.body, "1");
+    assert_eq!(ask("GET", CONFIG_PATH, &ci).await.body, "1");
     assert_eq!(
-        ask("GET", &format!("{USERS}?pageNo=1&pageSize=9"), &ci)
+        ask("GET", &format!("{USERS_PATH}?pageNo=1&pageSize=9"), &ci)
             .await
             .status,
         403
     );
-    let audit = as_admin(
-        &door,
+    let audit = get_as_admin(
+        &test_server,
         &admin,
         "/nacos/v3/console/rnacos/audit?user=client%20shop-ci",
     )
     .await;
     assert_eq!(audit["items"][0]["action"], "config.publish", "{audit}");
     assert_eq!(
-        as_admin(&door, &admin, &format!("{USERS}?pageNo=1&pageSize=9")).await["totalCount"],
+        get_as_admin(&test_server, &admin, &format!("{USERS_PATH}?pageNo=1&pageSize=9")).await["totalCount"],
         1
     );
 
@@ -353,8 +362,10 @@ async fn applications_authenticate_with_provider_tokens() {
         group: "g".into(),
         ..ConfigQueryRequest::default()
     };
-    let mut client = Client::at(door.grpc_address()).await;
-    let found = client.ask_with(&query, &[("accessToken", &ci)]).await;
+    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
+    let found = client
+        .send_request_with_headers(&query, &[("accessToken", &ci)])
+        .await;
     assert_eq!(found.body["content"], "1", "{found:?}");
 
     let [other, nobody, person] = [
@@ -364,35 +375,37 @@ async fn applications_authenticate_with_provider_tokens() {
     ]
     .map(|claims| provider.token(claims));
     for token in [&other, &nobody, &person] {
-        assert_eq!(ask("GET", CONFIG, token).await.status, 403);
-        let refused = client.ask_with(&query, &[("accessToken", token)]).await;
+        assert_eq!(ask("GET", CONFIG_PATH, token).await.status, 403);
+        let refused = client
+            .send_request_with_headers(&query, &[("accessToken", token)])
+            .await;
         assert_eq!(refused.body["errorCode"], 403, "{refused:?}");
     }
-    door.close().await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_gets_group_roles_not_client_roles() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[]).await;
-    let admin = token(&door, "nacos").await;
+    let test_server = server(&provider, &[]).await;
+    let admin = token(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
-        post(&door, "/nacos/v1/auth/permissions", grant, &admin)
+        post(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
             .await
             .status,
         200
     );
     let publish = async |groups: Value| {
         let claims = json!({"aud": "api", "azp": "shop-ci", "sub": "b2", "sid": "s", "preferred_username": "bob", "groups": groups});
-        post(&door, CONFIG, "content=1", &provider.token(claims))
+        post(&test_server, CONFIG_PATH, "content=1", &provider.token(claims))
             .await
             .status
     };
     assert_eq!(publish(json!([])).await, 403);
     assert_eq!(publish(json!(["shop"])).await, 200);
-    let audit = as_admin(
-        &door,
+    let audit = get_as_admin(
+        &test_server,
         &admin,
         "/nacos/v3/console/rnacos/audit?action=config.publish",
     )
@@ -400,53 +413,57 @@ async fn user_gets_group_roles_not_client_roles() {
     assert_eq!(audit["items"][0]["user"], "person bob via shop-ci", "{audit}");
 
     provider.set_claims(json!({"sub": "b2", "preferred_username": "bob", "groups": []}));
-    Browser::default().log_in(&door, &provider).await;
+    Browser::default().log_in(&test_server, &provider).await;
     let locked = put(
-        &door,
-        &format!("{USERS}/lock"),
+        &test_server,
+        &format!("{USERS_PATH}/lock"),
         "username=bob&locked=true",
         &admin,
     )
     .await;
     assert_eq!(locked.status, 200, "{locked:?}");
     assert_eq!(publish(json!(["shop"])).await, 403);
-    door.close().await;
+    test_server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sso_only_mode_limits_passwords_to_applications() {
     let provider = MockProvider::start().await;
-    let door = server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
-    let admin = token(&door, "nacos").await;
-    let shop = user(&door, &admin, "shop", "*:*:*", "rw").await;
+    let test_server = server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
+    let admin = token(&test_server, "nacos").await;
+    let shop = create_user(&test_server, &admin, "shop", "*:*:*", "rw").await;
     assert_eq!(
-        door.get(&format!("{CONFIG}&accessToken={shop}")).await.status,
+        test_server
+            .get(&format!("{CONFIG_PATH}&accessToken={shop}"))
+            .await
+            .status,
         404
     );
     let list = format!("/v3/console/core/namespace/list?accessToken={shop}");
-    let refused = door.get(&list).await;
+    let refused = test_server.get(&list).await;
     assert!(
         refused.status == 403 && refused.body.contains("for applications only"),
         "{refused:?}"
     );
     let in_console = async |user: &str| {
-        let form = login(user);
+        let form = login_form(user);
         let length = form.len();
-        door.raw(format!(
-            "POST /v3/auth/user/login HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\n\
+        test_server
+            .send_raw(format!(
+                "POST /v3/auth/user/login HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\n\
              content-type: application/x-www-form-urlencoded\r\ncontent-length: {length}\r\n\r\n{form}"
-        ))
-        .await
+            ))
+            .await
     };
     assert_eq!(in_console("shop").await.status, 403);
     assert_eq!(in_console("nacos").await.status, 200);
     let mut ann = Browser::default();
-    let offer = ann.session(&door).await["loginOffer"].clone();
+    let offer = ann.session(&test_server).await["loginOffer"].clone();
     assert_eq!(
         offer,
         json!({"withForm": false, "withProvider": true, "button": null})
     );
-    ann.log_in(&door, &provider).await;
-    assert_eq!(ann.session(&door).await["user"], "ann");
-    door.close().await;
+    ann.log_in(&test_server, &provider).await;
+    assert_eq!(ann.session(&test_server).await["user"], "ann");
+    test_server.close().await;
 }

@@ -13,15 +13,15 @@ use proto::nacos::naming::{Instance, InstanceRequest};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest};
 use proto::nacos::{self, Message, Payload};
 use serde_json::Value;
-use support::grpc_client::{self, Client, Outcome, Stream};
+use support::grpc_client::{self, CallOutcome, Client, Stream};
 use support::test_server::{HttpResponse, TestServer, read_response};
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 
-const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
-const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
-const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
+const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";
+const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
 /// Connects from the loopback address with this last octet.
 async fn connect(last: u8, to: SocketAddr) -> TcpStream {
@@ -31,17 +31,17 @@ async fn connect(last: u8, to: SocketAddr) -> TcpStream {
 }
 
 /// Sends a request. `line` is a method and a target.
-async fn ask(socket: &mut TcpStream, line: &str) -> HttpResponse {
+async fn send_request(socket: &mut TcpStream, line: &str) -> HttpResponse {
     let request = format!("{line} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     socket.write_all(request.as_bytes()).await.expect("a request");
     read_response(socket).await
 }
 
-async fn ask_from(last: u8, server: &TestServer, line: &str) -> HttpResponse {
-    ask(&mut connect(last, server.address()).await, line).await
+async fn send_request_from_address(last: u8, server: &TestServer, line: &str) -> HttpResponse {
+    send_request(&mut connect(last, server.address()).await, line).await
 }
 
-fn data(answer: &HttpResponse) -> Value {
+fn response_data(answer: &HttpResponse) -> Value {
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
     assert_eq!(answer.status, 200, "{body}");
     body["data"].take()
@@ -55,7 +55,7 @@ async fn metric(server: &TestServer, name: &str) -> u64 {
     value.expect("the metric").parse().expect("a number")
 }
 
-async fn delayed(server: &TestServer, reason: &str) -> u64 {
+async fn delayed_request_count(server: &TestServer, reason: &str) -> u64 {
     metric(
         server,
         &format!("rnacos_requests_delayed_total{{reason=\"{reason}\"}}"),
@@ -64,8 +64,8 @@ async fn delayed(server: &TestServer, reason: &str) -> u64 {
 }
 
 /// The reason that `rnacos clients` reports for delaying an address.
-async fn delayed_by(server: &TestServer, address: &str) -> Value {
-    let busiest = data(&server.get("/nacos/v3/console/rnacos/clients/busiest").await);
+async fn delay_reason(server: &TestServer, address: &str) -> Value {
+    let busiest = response_data(&server.get("/nacos/v3/console/rnacos/clients/busiest").await);
     let mut clients = busiest["clients"].as_array().expect("a list").iter();
     clients
         .find(|client| client["address"] == address)
@@ -73,9 +73,9 @@ async fn delayed_by(server: &TestServer, address: &str) -> Value {
         .clone()
 }
 
-async fn sdk(last: u8, server: &TestServer) -> (Client, Stream) {
-    let client = Client::over(connect(last, server.grpc_address()).await).await;
-    let (client, stream, _) = client.registered().await;
+async fn connect_sdk_client(last: u8, server: &TestServer) -> (Client, Stream) {
+    let client = Client::from_stream(connect(last, server.grpc_address()).await).await;
+    let (client, stream, _) = client.register_connection().await;
     (client, stream)
 }
 
@@ -83,7 +83,7 @@ fn frame(message: &impl Message) -> Bytes {
     nacos::request_frame(message, &[], "10.1.2.3")
 }
 
-fn instance(kind: &'static str, service: &str, port: i32) -> Bytes {
+fn instance_request_frame(kind: &'static str, service: &str, port: i32) -> Bytes {
     frame(&InstanceRequest {
         service_name: service.into(),
         kind: kind.into(),
@@ -96,7 +96,7 @@ fn instance(kind: &'static str, service: &str, port: i32) -> Bytes {
     })
 }
 
-async fn listed(server: &TestServer, service: &str) -> usize {
+async fn listed_instance_count(server: &TestServer, service: &str) -> usize {
     let list = server
         .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
         .await;
@@ -108,7 +108,10 @@ async fn listed(server: &TestServer, service: &str) -> usize {
 async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = Bytes>) -> Vec<(String, i64)> {
     let mut responses = Vec::new();
     for frame in frames {
-        let (response, mut body) = client.begin("/Request/request", &[]).await.expect("a stream");
+        let (response, mut body) = client
+            .send_headers("/Request/request", &[])
+            .await
+            .expect("a stream");
         body.send_data(frame, true).expect("a request");
         responses.push(response);
     }
@@ -125,25 +128,25 @@ async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = By
         let code = grpc_client::json(&payload)["errorCode"].as_i64();
         (payload.type_name().to_owned(), code.expect("a code"))
     });
-    within("the answers", join_all(answers)).await
+    with_timeout("the answers", join_all(answers)).await
 }
 
 /// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and the registrations
 /// that use up its burst.
-async fn with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>) {
-    let server = TestServer::open(&[OPEN]).await;
-    data(&server.post(LIMITS, "address=127.0.0.2&writes=4").await);
-    let client = sdk(2, &server).await;
+async fn server_with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>) {
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    response_data(&server.post(LIMITS_PATH, "address=127.0.0.2&writes=4").await);
+    let client = connect_sdk_client(2, &server).await;
     (
         server,
         client,
-        vec![instance("registerInstance", "burst", 80); 40],
+        vec![instance_request_frame("registerInstance", "burst", 80); 40],
     )
 }
 
 #[tokio::test]
 async fn delayed_publishes_keep_order_and_rejected_ones_are_not_applied() {
-    let (server, (mut client, _stream), burst) = with_write_limit().await;
+    let (server, (mut client, _stream), burst) = server_with_write_limit().await;
     let publishes = (0..50).map(|number: usize| {
         frame(&ConfigPublishRequest {
             data_id: "a".into(),
@@ -162,35 +165,35 @@ async fn delayed_publishes_keep_order_and_rejected_ones_are_not_applied() {
     assert!(answers.iter().any(|(_, code)| *code == 503), "{answers:?}");
     // On a slow machine a publish may time out. It is then unknown whether it was applied.
     let last_made = answers.iter().rposition(|(_, code)| *code == 0);
-    let stored: Option<usize> = server.get(CONFIG).await.body.parse().ok();
+    let stored: Option<usize> = server.get(CONFIG_PATH).await.body.parse().ok();
     assert!(stored >= last_made, "{stored:?} of {answers:?}");
     assert!(
         stored.is_none_or(|number| answers[number].1 != 503),
         "{stored:?} of {answers:?}"
     );
-    assert_eq!(delayed_by(&server, "127.0.0.2").await, "limit 1");
+    assert_eq!(delay_reason(&server, "127.0.0.2").await, "limit 1");
     server.close().await;
 }
 
 #[tokio::test]
 async fn delayed_registration_is_not_applied_after_deregistration() {
-    let (server, (mut client, _stream), burst) = with_write_limit().await;
-    let mut last = vec![instance("registerInstance", "s", 80); 6];
-    last.push(instance("deregisterInstance", "s", 80));
+    let (server, (mut client, _stream), burst) = server_with_write_limit().await;
+    let mut last = vec![instance_request_frame("registerInstance", "s", 80); 6];
+    last.push(instance_request_frame("deregisterInstance", "s", 80));
     let answers = send_pipelined(&mut client, burst.into_iter().chain(last)).await;
     assert_eq!(answers.last(), Some(&("InstanceResponse".to_owned(), 0)));
-    assert_eq!(listed(&server, "s").await, 0);
+    assert_eq!(listed_instance_count(&server, "s").await, 0);
     server.close().await;
 }
 
 #[tokio::test]
 async fn exempt_requests_bypass_reject_all_limit() {
-    let server = TestServer::open(&[OPEN]).await;
-    let (mut client, _stream) = sdk(2, &server).await;
-    send_pipelined(&mut client, [instance("registerInstance", "s", 80)]).await;
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    let (mut client, _stream) = connect_sdk_client(2, &server).await;
+    send_pipelined(&mut client, [instance_request_frame("registerInstance", "s", 80)]).await;
     let named = "serviceName=h&ip=10.0.0.1&port=80";
     assert_eq!(server.post("/nacos/v1/ns/instance", named).await.body, "ok");
-    data(&server.post(LIMITS, "address=127.0.0.2&requests=0").await);
+    response_data(&server.post(LIMITS_PATH, "address=127.0.0.2&requests=0").await);
 
     let query = ConfigQueryRequest {
         data_id: "a".into(),
@@ -200,21 +203,21 @@ async fn exempt_requests_bypass_reject_all_limit() {
     let frames = [
         frame(&query),
         frame(&HealthCheckRequest::default()),
-        instance("deregisterInstance", "s", 80),
+        instance_request_frame("deregisterInstance", "s", 80),
     ];
     let lines = [
-        format!("GET {CONFIG}"),
+        format!("GET {CONFIG_PATH}"),
         format!("PUT /nacos/v1/ns/instance/beat?{named}1"),
         format!("PUT /nacos/v1/ns/instance/beat?{named}"),
         "DELETE /nacos/v1/ns/instance?serviceName=other&ip=10.0.0.1&port=80".to_owned(),
         "GET /health".to_owned(),
         "GET /metrics".to_owned(),
-        format!("GET {LIMITS}"),
+        format!("GET {LIMITS_PATH}"),
     ];
     let over_http = join_all(
         lines
             .iter()
-            .map(async |line| ask_from(2, &server, line).await.status),
+            .map(async |line| send_request_from_address(2, &server, line).await.status),
     );
     let (over_grpc, over_http) = tokio::join!(send_pipelined(&mut client, frames), over_http);
     let over_grpc: Vec<_> = over_grpc.iter().map(|(kind, code)| (&**kind, *code)).collect();
@@ -231,7 +234,7 @@ async fn exempt_requests_bypass_reject_all_limit() {
         metric(&server, "rnacos_requests_shed_total{reason=\"limit\"}").await,
         3
     );
-    assert_eq!(ask_from(3, &server, &lines[0]).await.status, 404);
+    assert_eq!(send_request_from_address(3, &server, &lines[0]).await.status, 404);
     server.close().await;
 }
 
@@ -248,18 +251,20 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
             .map(|token| format!("accessToken={token}"))
             .ok_or(answer.clone())
     };
-    let token = until("the administrator exists", log_in).await;
+    let token = wait_until("the administrator exists", log_in).await;
     let nothing = "address=127.0.0.0/8&requests=0&connections=0";
-    data(&server.post(LIMITS, &format!("{token}&{nothing}")).await);
-    assert_eq!(server.get(CONFIG).await.status, 503);
+    response_data(&server.post(LIMITS_PATH, &format!("{token}&{nothing}")).await);
+    assert_eq!(server.get(CONFIG_PATH).await.status, 503);
     let mut stranger = Client::connect(server.grpc_address()).await;
     assert_eq!(stranger.call(&ServerCheckRequest::default()).await.codes().1, 503);
 
     let token = log_in().await.expect("a login");
-    assert_eq!(server.get(&format!("{CONFIG}&{token}")).await.status, 404);
-    data(&ask_from(1, &server, &format!("DELETE {LIMITS}?number=1&{token}")).await);
-    assert_eq!(server.get(CONFIG).await.status, 404);
-    let audit = data(
+    assert_eq!(server.get(&format!("{CONFIG_PATH}&{token}")).await.status, 404);
+    response_data(
+        &send_request_from_address(1, &server, &format!("DELETE {LIMITS_PATH}?number=1&{token}")).await,
+    );
+    assert_eq!(server.get(CONFIG_PATH).await.status, 404);
+    let audit = response_data(
         &server
             .get(&format!("/nacos/v3/console/rnacos/audit?action=limit&{token}"))
             .await,
@@ -276,30 +281,43 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
 
 #[tokio::test]
 async fn limit_supports_observe_mode_and_expires() {
-    let server = TestServer::open(&[OPEN]).await;
-    data(
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    response_data(
         &server
-            .post(LIMITS, "address=127.0.0.2&requests=0&observe=true")
+            .post(LIMITS_PATH, "address=127.0.0.2&requests=0&observe=true")
             .await,
     );
-    assert_eq!(ask_from(2, &server, &format!("GET {CONFIG}")).await.status, 404);
-    assert_eq!(delayed(&server, "observed").await, 1);
-    assert_eq!(delayed_by(&server, "127.0.0.2").await, "limit 1 (observed)");
+    assert_eq!(
+        send_request_from_address(2, &server, &format!("GET {CONFIG_PATH}"))
+            .await
+            .status,
+        404
+    );
+    assert_eq!(delayed_request_count(&server, "observed").await, 1);
+    assert_eq!(delay_reason(&server, "127.0.0.2").await, "limit 1 (observed)");
     let short = "address=127.0.0.3&connections=0&seconds=1";
-    assert_eq!(data(&server.post(LIMITS, short).await)["number"], 2);
-    until("the limit ends", async || {
-        ask_from(3, &server, &format!("GET {CONFIG}")).await.status == 404
+    assert_eq!(response_data(&server.post(LIMITS_PATH, short).await)["number"], 2);
+    wait_until("the limit ends", async || {
+        send_request_from_address(3, &server, &format!("GET {CONFIG_PATH}"))
+            .await
+            .status
+            == 404
     })
     .await;
-    assert_eq!(data(&server.get(LIMITS).await).as_array().map(Vec::len), Some(1));
-    assert_eq!(data(&server.post(LIMITS, short).await)["number"], 2);
+    assert_eq!(
+        response_data(&server.get(LIMITS_PATH).await)
+            .as_array()
+            .map(Vec::len),
+        Some(1)
+    );
+    assert_eq!(response_data(&server.post(LIMITS_PATH, short).await)["number"], 2);
     server.close().await;
 }
 
 #[tokio::test]
 async fn limits_need_feature_level_4() {
-    let server = TestServer::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let refused = server.post(LIMITS, "user=shop&writes=1").await;
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let refused = server.post(LIMITS_PATH, "user=shop&writes=1").await;
     assert!(
         refused.body.contains("limits need feature level 4"),
         "{refused:?}"
@@ -311,34 +329,39 @@ async fn limits_need_feature_level_4() {
 /// long, and so have a high cost.
 #[tokio::test]
 async fn flood_under_pressure_is_delayed_only_if_other_clients_are_active() {
-    const SEARCH: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
-    let server = TestServer::open(&[OPEN]).await;
+    const SEARCH_REQUEST: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
     let blocking = tokio::spawn(async {
         loop {
             std::thread::sleep(Duration::from_millis(130));
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     });
-    until("there is pressure", async || {
+    wait_until("there is pressure", async || {
         metric(&server, "rnacos_pressure").await == 1
     })
     .await;
-    let flood = async || join_all((0..6).map(|_| ask_from(2, &server, SEARCH))).await;
+    let flood =
+        async || join_all((0..6).map(|_| send_request_from_address(2, &server, SEARCH_REQUEST))).await;
     for _ in 0..2 {
         assert!(flood().await.iter().all(|answer| answer.status == 200));
     }
-    assert_eq!(delayed(&server, "pressure").await, 0, "a lone client");
-    until("the flood is delayed", async || {
-        let quiet = format!("GET {CONFIG}");
-        let (_, answer) = tokio::join!(flood(), ask_from(3, &server, &quiet));
+    assert_eq!(
+        delayed_request_count(&server, "pressure").await,
+        0,
+        "a lone client"
+    );
+    wait_until("the flood is delayed", async || {
+        let quiet = format!("GET {CONFIG_PATH}");
+        let (_, answer) = tokio::join!(flood(), send_request_from_address(3, &server, &quiet));
         assert_eq!(answer.status, 404);
-        delayed(&server, "pressure").await > 0
+        delayed_request_count(&server, "pressure").await > 0
     })
     .await;
     blocking.abort();
-    assert_eq!(delayed_by(&server, "127.0.0.2").await, "pressure");
-    assert_eq!(delayed_by(&server, "127.0.0.3").await, "");
-    until("the pressure ends", async || {
+    assert_eq!(delay_reason(&server, "127.0.0.2").await, "pressure");
+    assert_eq!(delay_reason(&server, "127.0.0.3").await, "");
+    wait_until("the pressure ends", async || {
         metric(&server, "rnacos_pressure").await == 0
     })
     .await;
@@ -354,15 +377,15 @@ async fn new_applications_connect_despite_connection_leak() {
     .await;
     let mut leaked = Vec::new();
     for _ in 0..110 {
-        leaked.push(sdk(2, &server).await);
+        leaked.push(connect_sdk_client(2, &server).await);
     }
-    let mut beyond = Client::over(connect(2, server.grpc_address()).await).await;
+    let mut beyond = Client::from_stream(connect(2, server.grpc_address()).await).await;
     let refused = beyond.call(&ServerCheckRequest::default()).await;
     assert!(
-        matches!(refused, Outcome::Status(..) | Outcome::Broken(_)),
+        matches!(refused, CallOutcome::Status(..) | CallOutcome::Broken(_)),
         "{refused:?}"
     );
-    sdk(3, &server).await;
+    connect_sdk_client(3, &server).await;
 
     let mut sockets = Vec::new();
     for _ in 0..115 {
@@ -375,10 +398,14 @@ async fn new_applications_connect_despite_connection_leak() {
 
 #[tokio::test]
 async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
-    let server = TestServer::open(&[OPEN, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
+    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
     let registered = async |last, port| {
-        let (mut client, stream) = sdk(last, &server).await;
-        send_pipelined(&mut client, [instance("registerInstance", "s", port)]).await;
+        let (mut client, stream) = connect_sdk_client(last, &server).await;
+        send_pipelined(
+            &mut client,
+            [instance_request_frame("registerInstance", "s", port)],
+        )
+        .await;
         (client, stream)
     };
     let kept = async || metric(&server, "rnacos_naming_kept_instances").await;
@@ -388,45 +415,67 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
     // A single application that dies is removed from the list, even behind the proxy.
     clients.pop().expect("a client").0.driver.abort();
     direct.driver.abort();
-    until("both have gone", async || listed(&server, "s").await == 61).await;
-    send_pipelined(&mut clients[60].0, [instance("deregisterInstance", "s", 61)]).await;
+    wait_until("both have gone", async || {
+        listed_instance_count(&server, "s").await == 61
+    })
+    .await;
+    send_pipelined(
+        &mut clients[60].0,
+        [instance_request_frame("deregisterInstance", "s", 61)],
+    )
+    .await;
 
     clients.iter().for_each(|(client, _)| client.driver.abort());
-    until("the instances are kept", async || kept().await == 60).await;
-    assert_eq!(listed(&server, "s").await, 60);
+    wait_until("the instances are kept", async || kept().await == 60).await;
+    assert_eq!(listed_instance_count(&server, "s").await, 60);
     let shown = server
         .get("/nacos/v3/console/ns/instance/list?serviceName=s&pageNo=1&pageSize=1")
         .await;
-    assert_eq!(data(&shown)["pageItems"][0]["isKept"], true);
+    assert_eq!(response_data(&shown)["pageItems"][0]["isKept"], true);
 
     let (mut returned, _stream) = registered(2, 1).await;
-    let (mut leaving, _stream) = sdk(2, &server).await;
-    send_pipelined(&mut leaving, [instance("deregisterInstance", "s", 2)]).await;
-    assert_eq!((kept().await, listed(&server, "s").await), (58, 59));
-    send_pipelined(&mut returned, [instance("deregisterInstance", "s", 1)]).await;
-    assert_eq!(listed(&server, "s").await, 58);
+    let (mut leaving, _stream) = connect_sdk_client(2, &server).await;
+    send_pipelined(
+        &mut leaving,
+        [instance_request_frame("deregisterInstance", "s", 2)],
+    )
+    .await;
+    assert_eq!(
+        (kept().await, listed_instance_count(&server, "s").await),
+        (58, 59)
+    );
+    send_pipelined(
+        &mut returned,
+        [instance_request_frame("deregisterInstance", "s", 1)],
+    )
+    .await;
+    assert_eq!(listed_instance_count(&server, "s").await, 58);
 
-    let dropped = ask_from(1, &server, "DELETE /nacos/v3/console/rnacos/services/kept").await;
-    assert_eq!((data(&dropped), listed(&server, "s").await), (58.into(), 0));
+    let dropped =
+        send_request_from_address(1, &server, "DELETE /nacos/v3/console/rnacos/services/kept").await;
+    assert_eq!(
+        (response_data(&dropped), listed_instance_count(&server, "s").await),
+        (58.into(), 0)
+    );
     server.close().await;
 }
 
 /// The only worker is blocked until the urgent work has responded, so only the spare thread can have run it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn urgent_work_runs_while_workers_are_blocked() {
-    let (begin, begun) = tokio::sync::oneshot::channel();
+    let (begin, started) = tokio::sync::oneshot::channel();
     let (ask, asked) = tokio::sync::oneshot::channel();
     let (answer, answered) = std::sync::mpsc::sync_channel(1);
-    let work = tokio::spawn(engine::urgent::urgent(async move {
+    let work = tokio::spawn(engine::urgent::run_urgent(async move {
         begin.send(()).expect("the test waits");
         asked.await.expect("a question");
         answer.send(()).expect("the test waits");
     }));
-    begun.await.expect("the work begins");
+    started.await.expect("the work begins");
     let flood = tokio::spawn(async move {
         ask.send(()).expect("the work waits");
         answered.recv_timeout(support::wait::TEST_TIMEOUT)
     });
     assert_eq!(flood.await.expect("no panic"), Ok(()));
-    within("the work ends", work).await.expect("no panic");
+    with_timeout("the work ends", work).await.expect("no panic");
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use support::ports;
-use support::wait::until;
+use support::wait::wait_until;
 
 use engine::settings::Settings;
 use rnacos::server::Server;
@@ -59,17 +59,17 @@ impl Node {
         all.extend(settings);
         let started = Box::pin(Server::start(Settings::with(&all).expect("settings"))).await;
         started
-            .map(|server| TestServer::of(server, self.folder.clone()))
+            .map(|server| TestServer::from_server(server, self.folder.clone()))
             .map_err(|error| format!("{error:#}"))
     }
 }
 
 /// Creates a certificate in its own directory.
 fn certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = CertificateFiles::in_directory(folder.path(), "node");
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", order);
-    (folder, files)
+    (dir, files)
 }
 
 fn tls_settings<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Vec<(&'a str, &'a str)> {
@@ -80,28 +80,28 @@ fn tls_settings<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Ve
 /// Writes a config on `other`, and waits until `one` returns it.
 async fn assert_replicates(one: &TestServer, other: &TestServer, content: &str) {
     let form = format!("dataId=a&group=g&content={content}");
-    until("the config is written", async || {
+    wait_until("the config is written", async || {
         other.post("/nacos/v1/cs/configs", &form).await.body == "true"
     })
     .await;
-    until("the other node has the config", async || {
+    wait_until("the other node has the config", async || {
         one.get("/nacos/v1/cs/configs?dataId=a&group=g").await.body == content
     })
     .await;
 }
 
 /// Waits until the metrics page has a line that begins with `sample`.
-async fn wait_for_metric(door: &TestServer, sample: &str) {
-    until(sample, async || {
-        let page = door.get("/metrics").await.body;
+async fn wait_for_metric(server: &TestServer, sample: &str) {
+    wait_until(sample, async || {
+        let page = server.get("/metrics").await.body;
         page.lines().any(|line| line.starts_with(sample))
     })
     .await;
 }
 
 /// Whether the member status, as the console shows it, contains this text.
-async fn member_status_contains(door: &TestServer, text: &str) -> bool {
-    let members = door.get("/nacos/v3/console/rnacos/members").await;
+async fn member_status_contains(server: &TestServer, text: &str) -> bool {
+    let members = server.get("/nacos/v3/console/rnacos/members").await;
     assert_eq!(members.status, 200, "{}", members.body);
     members.body.contains(text)
 }
@@ -151,8 +151,8 @@ async fn certificates_are_rolled_out_node_by_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_rules_do_not_apply_to_peers() {
     let authority = CertificateAuthority::new("clients");
-    let folder = tempfile::tempdir().expect("a folder");
-    let clients = authority.write(folder.path());
+    let dir = tempfile::tempdir().expect("a folder");
+    let clients = authority.write(dir.path());
     let (by, for_servers_only) = (Some(&authority), true);
     let orders = [
         CertificateSpec {
@@ -270,9 +270,9 @@ async fn cluster_token_is_rotated_node_by_node() {
         assert_replicates(&one, &other, &content).await;
         if number > 1 {
             // Both know the new token, so both use it.
-            for door in [&one, &other] {
-                until("the new token is used", async || {
-                    !member_status_contains(door, "uses the old cluster token").await
+            for server in [&one, &other] {
+                wait_until("the new token is used", async || {
+                    !member_status_contains(server, "uses the old cluster token").await
                 })
                 .await;
             }

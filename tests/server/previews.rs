@@ -1,7 +1,7 @@
 //! Queries that the console and the CLI use to preview the effects of a change, and bulk changes of instances.
 
-use support::grpc_client::{Client, Stream, setup};
-use support::wait::until;
+use support::grpc_client::{Client, Stream, setup_request};
+use support::wait::wait_until;
 
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
@@ -10,9 +10,9 @@ use support::accounts;
 use support::test_server::TestServer;
 
 /// Retries a query until the new node's registry responds.
-async fn ask(door: &TestServer, target: &str) -> Value {
-    let answer = until(target, async || {
-        Some(door.get(target).await).filter(|answer| answer.status != 503)
+async fn get_when_ready(server: &TestServer, target: &str) -> Value {
+    let answer = wait_until(target, async || {
+        Some(server.get(target).await).filter(|answer| answer.status != 503)
     })
     .await;
     assert_eq!(answer.status, 200, "{target}: {}", answer.body);
@@ -20,28 +20,28 @@ async fn ask(door: &TestServer, target: &str) -> Value {
     body["data"].clone()
 }
 
-async fn open() -> TestServer {
+async fn start_server() -> TestServer {
     // With these settings the routes of the console need no login.
-    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let made = door
+    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let made = server
         .post(
             "/nacos/v3/admin/core/namespace",
             "customNamespaceId=prod&namespaceName=prod",
         )
         .await;
     assert_eq!(made.status, 200, "{}", made.body);
-    door
+    server
 }
 
-async fn publish(door: &TestServer, namespace: &str, data_id: &str, content: &str) {
+async fn publish(server: &TestServer, namespace: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&namespaceId={namespace}&content={content}");
-    let answer = door.post("/nacos/v3/admin/cs/config", &form).await;
+    let answer = server.post("/nacos/v3/admin/cs/config", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn namespaces_are_compared_and_deleted_configs_listed() {
-    let door = open().await;
+    let server = start_server().await;
     for (namespace, data_id, content) in [
         ("public", "same", "1"),
         ("prod", "same", "1"),
@@ -50,10 +50,10 @@ async fn namespaces_are_compared_and_deleted_configs_listed() {
         ("public", "new", "1"),
         ("prod", "old", "1"),
     ] {
-        publish(&door, namespace, data_id, content).await;
+        publish(&server, namespace, data_id, content).await;
     }
     let target = "/nacos/v3/console/rnacos/configs/compared?from=public&to=prod&pageNo=1&pageSize=9";
-    let found = ask(&door, target).await;
+    let found = get_when_ready(&server, target).await;
     assert_eq!(
         (&found["equal"], &found["differing"]["totalCount"]),
         (&json!(1), &json!(3))
@@ -79,21 +79,25 @@ async fn namespaces_are_compared_and_deleted_configs_listed() {
     );
 
     let deleted = "/nacos/v3/console/rnacos/configs/deleted?pageNo=1&pageSize=9";
-    assert_eq!(ask(&door, deleted).await["totalCount"], 0);
+    assert_eq!(get_when_ready(&server, deleted).await["totalCount"], 0);
     let remove = "DELETE /nacos/v3/admin/cs/config?dataId=old&groupName=g&namespaceId=prod HTTP/1.1\r\nhost: x\r\n\r\n";
-    assert_eq!(door.raw(remove).await.status, 200);
-    let page = ask(&door, deleted).await;
+    assert_eq!(server.send_raw(remove).await.status, 200);
+    let page = get_when_ready(&server, deleted).await;
     assert_eq!(page["totalCount"], 1);
     assert_eq!(page["pageItems"][0]["dataId"], "old");
     assert_eq!(page["pageItems"][0]["namespaceId"], "prod");
-    publish(&door, "prod", "old", "2").await;
-    assert_eq!(ask(&door, deleted).await["totalCount"], 0, "it is there again");
-    door.close().await;
+    publish(&server, "prod", "old", "2").await;
+    assert_eq!(
+        get_when_ready(&server, deleted).await["totalCount"],
+        0,
+        "it is there again"
+    );
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn config_is_compared_across_environments() {
-    let door = open().await;
+    let server = start_server().await;
     for (namespace, data_id, content) in [
         ("public", "same", "1"),
         ("prod", "same", "1"),
@@ -101,11 +105,11 @@ async fn config_is_compared_across_environments() {
         ("prod", "changed", "1"),
         ("prod", "old", "1"),
     ] {
-        publish(&door, namespace, data_id, content).await;
+        publish(&server, namespace, data_id, content).await;
     }
     let stages = async |more: &str| {
         let target = format!("/nacos/v3/console/rnacos/configs/stages?namespaces=public,prod{more}");
-        ask(&door, &target).await
+        get_when_ready(&server, &target).await
     };
     let all = stages("").await;
     assert_eq!(all["namespaces"], json!(["public", "prod"]));
@@ -140,12 +144,12 @@ async fn config_is_compared_across_environments() {
         (&json!("2"), &json!("1"))
     );
     assert_eq!(stages("&name=OLD").await["configs"]["totalCount"], 1);
-    door.close().await;
+    server.close().await;
 }
 
 /// Connects an application like an SDK. It provides one service and calls another.
-async fn application(door: &TestServer, ip: &str, offered: &str, called: &str) -> (Client, Stream) {
-    let (mut client, stream) = Client::connect_with_setup(door.grpc_address(), &setup(), ip).await;
+async fn connect_application(server: &TestServer, ip: &str, offered: &str, called: &str) -> (Client, Stream) {
+    let (mut client, stream) = Client::connect_with_setup(server.grpc_address(), &setup_request(), ip).await;
     let instance = Instance {
         ip: ip.to_owned().into(),
         port: 80,
@@ -171,11 +175,11 @@ async fn application(door: &TestServer, ip: &str, offered: &str, called: &str) -
 
 #[tokio::test(flavor = "multi_thread")]
 async fn service_lists_callers_and_dependencies() {
-    let door = open().await;
-    let order = application(&door, "10.0.0.1", "order", "payment").await;
-    let payment = application(&door, "10.0.0.2", "payment", "bank").await;
+    let server = start_server().await;
+    let order = connect_application(&server, "10.0.0.1", "order", "payment").await;
+    let payment = connect_application(&server, "10.0.0.2", "payment", "bank").await;
     let target = "/nacos/v3/console/rnacos/services/neighbours?groupName=g&serviceName=payment";
-    let found = ask(&door, target).await;
+    let found = get_when_ready(&server, target).await;
     assert_eq!(
         (&found["callerCount"], &found["isCertain"]),
         (&json!(1), &json!(true))
@@ -188,27 +192,31 @@ async fn service_lists_callers_and_dependencies() {
     let called =
         json!({"namespaceId": "public", "groupName": "g", "name": "bank", "instances": 0, "healthy": 0});
     assert_eq!(found["called"], json!([called]));
-    let processes = ask(&door, "/nacos/v3/console/rnacos/clients/processes?part=10.0.0.2").await;
+    let processes = get_when_ready(
+        &server,
+        "/nacos/v3/console/rnacos/clients/processes?part=10.0.0.2",
+    )
+    .await;
     assert_eq!(
         (&processes["totalCount"], &processes["processes"][0]["count"]),
         (&json!(1), &json!(1))
     );
     drop((order, payment));
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn config_can_both_differ_and_be_missing() {
-    let door = open().await;
-    publish(&door, "public", "a", "1").await;
-    publish(&door, "prod", "a", "2").await;
+    let server = start_server().await;
+    publish(&server, "public", "a", "1").await;
+    publish(&server, "prod", "a", "2").await;
     let stages = "/nacos/v3/console/rnacos/configs/stages?namespaces=dev,public,prod";
     for (query, differing, found) in [
         ("state=differs", 0, 0),
         ("state=differs&overlapping=true", 1, 1),
         ("state=unequal", 0, 1),
     ] {
-        let all = ask(&door, &format!("{stages}&{query}")).await;
+        let all = get_when_ready(&server, &format!("{stages}&{query}")).await;
         let counts = [
             &all["differing"],
             &all["missing"],
@@ -217,13 +225,13 @@ async fn config_can_both_differ_and_be_missing() {
         ];
         assert_eq!(counts, [differing, 1, 1, found], "{query}");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unreadable_config_is_not_reported_missing() {
-    let door = accounts::server_with_auth().await;
-    let admin = accounts::administrator(&door).await;
+    let server = accounts::server_with_auth().await;
+    let admin = accounts::admin_token(&server).await;
     for (namespace, data_id) in [
         ("public", "open"),
         ("public", "both"),
@@ -231,20 +239,20 @@ async fn unreadable_config_is_not_reported_missing() {
         ("public", "one"),
     ] {
         let form = format!("namespaceId={namespace}&groupName=g&dataId={data_id}&content=1");
-        let answer = accounts::post(&door, "/nacos/v3/admin/cs/config", &form, &admin).await;
+        let answer = accounts::post(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
         assert_eq!(answer.status, 200, "{}", answer.body);
     }
-    let ann = accounts::user(&door, &admin, "ann", "public:*:*", "r").await;
+    let ann = accounts::create_user(&server, &admin, "ann", "public:*:*", "r").await;
     let form = "role=of-ann&resource=prod:g:config/open&action=r";
     assert_eq!(
-        accounts::post(&door, "/nacos/v3/auth/permission", form, &admin)
+        accounts::post(&server, "/nacos/v3/auth/permission", form, &admin)
             .await
             .status,
         200
     );
 
     let stages = "/nacos/v3/console/rnacos/configs/stages?namespaces=public,prod";
-    let all = ask(&door, &format!("{stages}&accessToken={ann}")).await;
+    let all = get_when_ready(&server, &format!("{stages}&accessToken={ann}")).await;
     assert_eq!(
         ["same", "missing", "unequal", "unknown"].map(|count| &all[count]),
         [0, 1, 1, 2]
@@ -262,17 +270,23 @@ async fn unreadable_config_is_not_reported_missing() {
             ["open", "missing", []]
         ])
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn search_returns_small_contents_on_request() {
-    let door = open().await;
-    publish(&door, "public", "a", "needle").await;
-    publish(&door, "public", "b", &format!("needle{}", "x".repeat(256 << 10))).await;
+    let server = start_server().await;
+    publish(&server, "public", "a", "needle").await;
+    publish(
+        &server,
+        "public",
+        "b",
+        &format!("needle{}", "x".repeat(256 << 10)),
+    )
+    .await;
     for (more, text) in [("", Value::Null), ("&withText=true", json!("needle"))] {
-        let found = ask(
-            &door,
+        let found = get_when_ready(
+            &server,
             &format!("/nacos/v3/console/rnacos/configs?content=needle&order=name{more}"),
         )
         .await;
@@ -280,29 +294,29 @@ async fn search_returns_small_contents_on_request() {
         assert_eq!((&hits[0]["content"], &hits[1]["content"]), (&text, &Value::Null));
         assert_eq!(hits[1]["line"]["number"], 1);
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn description_update_keeps_content() {
-    let door = open().await;
-    publish(&door, "public", "a", "content").await;
+    let server = start_server().await;
+    publish(&server, "public", "a", "content").await;
     let put = "PUT /nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y HTTP/1.1\r\n\
                host: x\r\n\r\n";
-    let answer = door.raw(put).await;
+    let answer = server.send_raw(put).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
-    let found = ask(&door, "/nacos/v3/admin/cs/config?dataId=a&groupName=g").await;
+    let found = get_when_ready(&server, "/nacos/v3/admin/cs/config?dataId=a&groupName=g").await;
     assert_eq!(
         (&found["content"], &found["desc"], &found["configTags"]),
         (&json!("content"), &json!("why"), &json!("x,y"))
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gray_release_preview_lists_matching_clients() {
-    let door = open().await;
-    publish(&door, "public", "a", "content").await;
+    let server = start_server().await;
+    publish(&server, "public", "a", "content").await;
     let md5 = "9a0364b9e99bb480dd25e1f0284c8555";
     let listening = format!("a%02g%02{md5}%01");
     let poll = format!(
@@ -312,12 +326,12 @@ async fn gray_release_preview_lists_matching_clients() {
     );
     let reach = async |rule: &str| {
         let target = format!("/nacos/v3/console/rnacos/configs/reach?dataId=a&groupName=g&{rule}");
-        let found = ask(&door, &target).await;
+        let found = get_when_ready(&server, &target).await;
         (found["listening"].clone(), found["reached"].clone())
     };
-    let (_, ()) = tokio::join!(door.raw(poll), async {
+    let (_, ()) = tokio::join!(server.send_raw(poll), async {
         // The client's long poll takes a moment to register.
-        until("it listens", async || {
+        wait_until("it listens", async || {
             reach("grayType=tag&grayRuleExp=canary").await.0 == 1
         })
         .await;
@@ -331,18 +345,18 @@ async fn gray_release_preview_lists_matching_clients() {
             (json!(1), json!(1))
         );
     });
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn machine_taken_offline_temporarily_returns_automatically() {
-    let door = open().await;
+    let server = start_server().await;
     for service in ["cart", "stock"] {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&ephemeral=false");
-        assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+        assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.status, 200);
     }
     let machine = "/nacos/v3/console/rnacos/machines?address=10.0.0.7";
-    let found = ask(&door, machine).await;
+    let found = get_when_ready(&server, machine).await;
     let put = format!(
         "PUT /nacos/v3/console/rnacos/instances?{} HTTP/1.1\r\nhost: x\r\n\r\n",
         {
@@ -355,12 +369,12 @@ async fn machine_taken_offline_temporarily_returns_automatically() {
         }
     );
     // A new node is briefly at the first feature level, and rejects this change until the level is raised.
-    let answer = until("the feature level", async || {
-        Some(door.raw(&put).await).filter(|answer| answer.status != 503)
+    let answer = wait_until("the feature level", async || {
+        Some(server.send_raw(&put).await).filter(|answer| answer.status != 503)
     })
     .await;
     assert_eq!(answer.status, 200, "{}", answer.body);
-    let found = ask(&door, machine).await;
+    let found = get_when_ready(&server, machine).await;
     let found = found.as_array().expect("instances");
     assert!(
         found.len() == 2
@@ -370,20 +384,20 @@ async fn machine_taken_offline_temporarily_returns_automatically() {
     );
     let of_service =
         "/nacos/v3/console/ns/instance/list?groupName=DEFAULT_GROUP&serviceName=cart&pageNo=1&pageSize=10";
-    let of_service = ask(&door, of_service).await;
+    let of_service = get_when_ready(&server, of_service).await;
     assert_eq!(of_service["pageItems"][0]["untilMs"], found[0]["untilMs"]);
     let is_back = async || {
-        let found = ask(&door, machine).await;
+        let found = get_when_ready(&server, machine).await;
         let mut found = found.as_array().expect("instances").iter();
         found.all(|it| it["enabled"] == true && it["untilMs"].is_null())
     };
-    until("back in traffic", is_back).await;
-    door.close().await;
+    wait_until("back in traffic", is_back).await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn problem_services_sort_first_and_offline_instances_are_found() {
-    let door = open().await;
+    let server = start_server().await;
     for (service, ip, healthy) in [
         ("a-fine", "10.0.0.1", true),
         ("b-out", "10.0.0.1", true),
@@ -393,13 +407,13 @@ async fn problem_services_sort_first_and_offline_instances_are_found() {
         ("d-down", "10.0.0.2", false),
     ] {
         let form = format!("serviceName={service}&ip={ip}&port=80&ephemeral=false&healthy={healthy}");
-        assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+        assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.status, 200);
     }
     let out = "serviceName=b-out&ip=10.0.0.2&port=80&ephemeral=false&enabled=false";
     let put = format!("PUT /nacos/v1/ns/instance?{out} HTTP/1.1\r\nhost: x\r\n\r\n");
-    assert_eq!(door.raw(put).await.status, 200);
+    assert_eq!(server.send_raw(put).await.status, 200);
 
-    let found = ask(&door, "/nacos/v3/console/rnacos/services").await;
+    let found = get_when_ready(&server, "/nacos/v3/console/rnacos/services").await;
     let rows = found["pageItems"].as_array().expect("a page").iter();
     let number = |row: &Value, name: &str| row[name].as_u64().expect("a number");
     let rows: Vec<_> = rows
@@ -426,28 +440,28 @@ async fn problem_services_sort_first_and_offline_instances_are_found() {
     assert_eq!(counts, [2, 6, 1]);
 
     let machines = "/nacos/v3/console/rnacos/machines?out=true";
-    let found = ask(&door, machines).await;
+    let found = get_when_ready(&server, machines).await;
     let found = found.as_array().expect("instances");
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!(
         (&found[0]["ip"], &found[0]["others"]),
         (&json!("10.0.0.2"), &json!(1))
     );
-    let elsewhere = ask(&door, &format!("{machines}&address=10.0.0.1")).await;
+    let elsewhere = get_when_ready(&server, &format!("{machines}&address=10.0.0.1")).await;
     assert_eq!(elsewhere, json!([]));
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_service_is_listed_until_dismissed() {
-    let door = open().await;
+    let server = start_server().await;
     let register = async |service: &str, metadata: &str| {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&metadata={metadata}");
-        assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+        assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.status, 200);
     };
     let delete = async |target: &str| {
         let request = format!("DELETE {target} HTTP/1.1\r\nhost: x\r\n\r\n");
-        assert_eq!(door.raw(request).await.status, 200, "{target}");
+        assert_eq!(server.send_raw(request).await.status, 200, "{target}");
     };
     register("stock", "").await;
     delete("/nacos/v1/ns/instance?serviceName=stock&ip=10.0.0.7&port=80").await;
@@ -455,7 +469,8 @@ async fn lost_service_is_listed_until_dismissed() {
                      preserved.ip.delete.timeout=1000";
     register("cart", dies_soon).await;
     // Its process has read a config over another connection.
-    let (mut reader, stream) = Client::connect_with_setup(door.grpc_address(), &setup(), "10.0.0.7").await;
+    let (mut reader, stream) =
+        Client::connect_with_setup(server.grpc_address(), &setup_request(), "10.0.0.7").await;
     let listened = ListenContext {
         group: "g".into(),
         data_id: "limits".into(),
@@ -469,15 +484,15 @@ async fn lost_service_is_listed_until_dismissed() {
     assert_eq!(reader.call(&listen).await.codes(), (200, 0));
     drop((reader, stream));
     let lost = async || {
-        let found = ask(&door, "/nacos/v3/console/rnacos/services").await;
+        let found = get_when_ready(&server, "/nacos/v3/console/rnacos/services").await;
         assert!(found["pageItems"].is_array(), "{found}");
         let lost = found["lost"].as_array().expect("a list");
         lost.iter().map(|lost| lost["name"].clone()).collect::<Vec<_>>()
     };
-    until("the service is lost", async || !lost().await.is_empty()).await;
+    wait_until("the service is lost", async || !lost().await.is_empty()).await;
     assert_eq!(lost().await, ["cart"], "the other one was deregistered");
-    let cart = until("its configs are known", async || {
-        let cart = ask(&door, "/nacos/v3/console/rnacos/services/lost").await[0].take();
+    let cart = wait_until("its configs are known", async || {
+        let cart = get_when_ready(&server, "/nacos/v3/console/rnacos/services/lost").await[0].take();
         (cart["configs"] != json!([])).then_some(cart)
     })
     .await;
@@ -487,12 +502,12 @@ async fn lost_service_is_listed_until_dismissed() {
     );
     delete("/nacos/v3/console/rnacos/services/lost?serviceName=cart").await;
     assert!(lost().await.is_empty());
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failing_health_check_is_reported_with_reason() {
-    let door = TestServer::open(&[
+    let server = TestServer::open(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
         ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
@@ -504,10 +519,10 @@ async fn failing_health_check_is_reported_with_reason() {
     socket.bind(any).expect("a port");
     let port = socket.local_addr().expect("its address").port();
     let form = format!("serviceName=s&ip=127.0.0.1&port={port}&ephemeral=false");
-    assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+    assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.status, 200);
     let list = "/nacos/v3/console/ns/instance/list?serviceName=s";
-    let failing = until("it is checked", async || {
-        let found = ask(&door, list).await["pageItems"][0].clone();
+    let failing = wait_until("it is checked", async || {
+        let found = get_when_ready(&server, list).await["pageItems"][0].clone();
         (found["healthy"] == false).then_some(found)
     })
     .await;
@@ -519,17 +534,17 @@ async fn failing_health_check_is_reported_with_reason() {
         "{failing}"
     );
     assert!(failing.get("lastBeatMs").is_none(), "{failing}");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn interactive_searches_are_case_insensitive() {
-    let door = open().await;
-    publish(&door, "public", "Gateway.yaml", "url:+jdbc:Oracle").await;
+    let server = start_server().await;
+    publish(&server, "public", "Gateway.yaml", "url:+jdbc:Oracle").await;
     let form = "serviceName=Shop&ip=Host-1&port=80&ephemeral=false";
-    assert_eq!(door.post("/nacos/v1/ns/instance", form).await.status, 200);
+    assert_eq!(server.post("/nacos/v1/ns/instance", form).await.status, 200);
     let count = async |target: &str| {
-        let found = ask(&door, target).await;
+        let found = get_when_ready(&server, target).await;
         let rows = found.as_array().map(Vec::len);
         rows.map_or_else(|| found["totalCount"].clone(), |count| json!(count))
     };
@@ -552,42 +567,42 @@ async fn interactive_searches_are_case_insensitive() {
         assert_eq!(count(target).await, found, "{target}");
     }
     let names = "/nacos/v3/admin/cs/config/names?dataId=*gateway*";
-    assert_eq!(door.get(names).await.body, "");
-    let found = door.get(&format!("{names}&ignoreCase=true")).await.body;
+    assert_eq!(server.get(names).await.body, "");
+    let found = server.get(&format!("{names}&ignoreCase=true")).await.body;
     assert!(found.contains("Gateway.yaml"), "{found}");
-    let changes = ask(
-        &door,
+    let changes = get_when_ready(
+        &server,
         "/nacos/v3/console/rnacos/audit?target=GATEWAY&action=Config",
     )
     .await;
     assert_eq!(changes["items"].as_array().map(Vec::len), Some(1), "{changes}");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
-    let door = open().await;
-    publish(&door, "public", "a", "1").await;
+    let server = start_server().await;
+    publish(&server, "public", "a", "1").await;
     let variant = "dataId=a&groupName=g&grayName=canary&grayRuleExp=env=canary&content=2";
-    let answer = door.post("/nacos/v3/console/cs/config/gray", variant).await;
+    let answer = server.post("/nacos/v3/console/cs/config/gray", variant).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
-    publish(&door, "public", "b", "1").await;
-    let found = ask(&door, "/nacos/v3/console/rnacos/configs?order=name").await;
+    publish(&server, "public", "b", "1").await;
+    let found = get_when_ready(&server, "/nacos/v3/console/rnacos/configs?order=name").await;
     let rows = found["pageItems"].as_array().expect("a page");
     let variants: Vec<_> = rows.iter().map(|row| row["variants"].clone()).collect();
     assert_eq!(variants, [1, 0]);
     let id = rows[0]["id"].as_str().expect("an id");
     // The ID list is as long as one for 10,000 configs.
     let ids = format!("ids={id}{}", ",999999999".repeat(10_000));
-    let answer = door.post("/nacos/v3/console/cs/config/export2", &ids).await;
+    let answer = server.post("/nacos/v3/console/cs/config/export2", &ids).await;
     assert_eq!(answer.status, 200);
     assert!(answer.body.starts_with("PK"), "a zip file");
     // The export format cannot represent namespaces.
-    publish(&door, "prod", "a", "1").await;
-    let found = ask(&door, "/nacos/v3/console/rnacos/configs?name=a").await;
+    publish(&server, "prod", "a", "1").await;
+    let found = get_when_ready(&server, "/nacos/v3/console/rnacos/configs?name=a").await;
     let rows = found["pageItems"].as_array().expect("a page").iter();
     let ids: Vec<_> = rows.filter_map(|row| row["id"].as_str()).collect();
-    let answer = door
+    let answer = server
         .post(
             "/nacos/v3/console/cs/config/export2",
             &format!("ids={}", ids.join(",")),
@@ -599,5 +614,5 @@ async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
         "{}",
         answer.body
     );
-    door.close().await;
+    server.close().await;
 }

@@ -4,28 +4,28 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::ldap::{ldap_account, server_with, token_of};
+use crate::ldap::{ldap_account, login_token, server_with_settings};
 use engine::clock;
-use support::accounts::{token, user};
+use support::accounts::{create_user, token};
 use support::directory::MockDirectory;
 use support::test_server::TestServer;
 
-const PROPOSALS: &str = "/v3/console/rnacos/proposals";
-const RULES: &str = "/v3/console/rnacos/approvals";
-const ONE_APPROVAL: &str = "rules=%5B%7B%22approvals%22%3A1%7D%5D";
+const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
+const APPROVAL_RULES_PATH: &str = "/v3/console/rnacos/approvals";
+const ONE_APPROVAL_RULE_PARAMS: &str = "rules=%5B%7B%22approvals%22%3A1%7D%5D";
 
 struct Client<'a>(&'a TestServer, String);
 
 impl Client<'_> {
     /// Returns the `data` field of the response, or the entire body of a rejection.
-    async fn ask(&self, verb: &str, target: &str, body: &str) -> Result<Value, String> {
+    async fn send_request(&self, verb: &str, target: &str, body: &str) -> Result<Value, String> {
         let request = format!(
             "{verb} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {}\r\ncontent-type: application/json\r\n\
              content-length: {}\r\n\r\n{body}",
             self.1,
             body.len()
         );
-        let answer = self.0.raw(request).await;
+        let answer = self.0.send_raw(request).await;
         match answer.status {
             200 => Ok(serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()),
             _ => Err(answer.body),
@@ -33,29 +33,29 @@ impl Client<'_> {
     }
 
     async fn send_ok(&self, verb: &str, target: &str) -> Value {
-        self.ask(verb, target, "").await.expect(target)
+        self.send_request(verb, target, "").await.expect(target)
     }
 
     /// Proposes content for `a.yaml`, optionally scheduled `after_ms` milliseconds from now.
     async fn propose(&self, content: &str, after_ms: Option<i64>) -> Result<Value, String> {
         let change = json!({"groupName": "g", "dataId": "a.yaml", "content": content});
         let body = json!({"changes": [change], "atMs": after_ms.map(|ms| clock::wall_ms() + ms)});
-        self.ask("POST", PROPOSALS, &body.to_string()).await
+        self.send_request("POST", PROPOSALS_PATH, &body.to_string()).await
     }
 
-    async fn decide(&self, action: &str, id: &Value) -> Result<Value, String> {
-        self.ask(
+    async fn apply_proposal_action(&self, action: &str, id: &Value) -> Result<Value, String> {
+        self.send_request(
             "PUT",
-            &format!("{PROPOSALS}?id={id}&revision={id}&action={action}"),
+            &format!("{PROPOSALS_PATH}?id={id}&revision={id}&action={action}"),
             "",
         )
         .await
     }
 
     /// Waits until a proposal satisfies `is_wanted`.
-    async fn until(&self, id: &Value, is_wanted: impl Fn(&Value) -> bool) {
+    async fn wait_for_proposal(&self, id: &Value, is_wanted: impl Fn(&Value) -> bool) {
         let look = async {
-            while !is_wanted(&self.send_ok("GET", &format!("{PROPOSALS}?id={id}")).await[0]) {
+            while !is_wanted(&self.send_ok("GET", &format!("{PROPOSALS_PATH}?id={id}")).await[0]) {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
@@ -65,11 +65,11 @@ impl Client<'_> {
     }
 }
 
-async fn administrator(door: &TestServer) -> Client<'_> {
-    Client(door, token(door, "nacos").await)
+async fn administrator(server: &TestServer) -> Client<'_> {
+    Client(server, token(server, "nacos").await)
 }
 
-fn assert_rejected_with(answer: Result<Value, String>, part: &str) {
+fn assert_rejection_contains(answer: Result<Value, String>, part: &str) {
     assert!(
         answer.as_ref().is_err_and(|body| body.contains(part)),
         "{part}: {answer:?}"
@@ -78,15 +78,19 @@ fn assert_rejected_with(answer: Result<Value, String>, part: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn setting_rule_reports_its_effects() {
-    let directory = MockDirectory::with(&[]).await;
-    let door = server_with(&directory, &[]).await;
-    let admin = administrator(&door).await;
+    let directory = MockDirectory::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = administrator(&server).await;
     let missing = admin
-        .ask("PUT", &format!("{RULES}?namespaceId=prod&{ONE_APPROVAL}"), "")
+        .send_request(
+            "PUT",
+            &format!("{APPROVAL_RULES_PATH}?namespaceId=prod&{ONE_APPROVAL_RULE_PARAMS}"),
+            "",
+        )
         .await;
-    assert_rejected_with(missing, "no namespace has the ID prod");
+    assert_rejection_contains(missing, "no namespace has the ID prod");
 
-    let rule = format!("{RULES}?namespaceId=public&{ONE_APPROVAL}");
+    let rule = format!("{APPROVAL_RULES_PATH}?namespaceId=public&{ONE_APPROVAL_RULE_PARAMS}");
     let meant = admin.send_ok("GET", &rule).await;
     assert_eq!(
         (&meant["rules"], &meant["approvers"]),
@@ -101,96 +105,116 @@ async fn setting_rule_reports_its_effects() {
         "{made}"
     );
 
-    let writer = Client(&door, user(&door, &admin.1, "will", "public:*:*", "rw").await);
+    let writer = Client(
+        &server,
+        create_user(&server, &admin.1, "will", "public:*:*", "rw").await,
+    );
     assert_eq!(
         admin.send_ok("GET", &rule).await["approvers"],
         json!([["nacos", "will"]])
     );
     assert!(writer.send_ok("GET", &rule).await["approvers"].is_null());
     let lower = json!({"rules": {"namespaceId": "public", "rules": []}}).to_string();
-    assert_rejected_with(
-        writer.ask("POST", PROPOSALS, &lower).await,
+    assert_rejection_contains(
+        writer.send_request("POST", PROPOSALS_PATH, &lower).await,
         "authorization failed",
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_has_proposal_limit_and_keeps_rejected_content() {
-    let directory = MockDirectory::with(&[]).await;
-    let door = server_with(&directory, &[]).await;
-    let admin = administrator(&door).await;
-    let reader = Client(&door, user(&door, &admin.1, "rita", "public:*:*", "r").await);
-    let stranger = Client(&door, user(&door, &admin.1, "sam", "dev:*:*", "rw").await);
+    let directory = MockDirectory::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = administrator(&server).await;
+    let reader = Client(
+        &server,
+        create_user(&server, &admin.1, "rita", "public:*:*", "r").await,
+    );
+    let stranger = Client(
+        &server,
+        create_user(&server, &admin.1, "sam", "dev:*:*", "rw").await,
+    );
     let mut id = Value::Null;
     for _ in 0..50 {
         id = reader.propose("pool: [10", None).await.expect("a proposal")["id"].take();
     }
-    assert_rejected_with(reader.propose("a: 1", None).await, "publish or withdraw some");
+    assert_rejection_contains(reader.propose("a: 1", None).await, "publish or withdraw some");
     let others = admin.propose("a: 1", None).await.expect("others still can");
-    assert_rejected_with(
-        reader.decide("withdraw", &others["id"]).await,
+    assert_rejection_contains(
+        reader.apply_proposal_action("withdraw", &others["id"]).await,
         "authorization failed",
     );
 
     admin
         .send_ok("PUT", "/v3/console/rnacos/syntax?namespaceId=public&mode=refuse")
         .await;
-    assert_rejected_with(admin.decide("publish", &id).await, "g/a.yaml: ");
-    admin.decide("reject", &id).await.expect("it is rejected");
-    let texts = format!("{PROPOSALS}/texts?id={id}");
+    assert_rejection_contains(admin.apply_proposal_action("publish", &id).await, "g/a.yaml: ");
+    admin
+        .apply_proposal_action("reject", &id)
+        .await
+        .expect("it is rejected");
+    let texts = format!("{PROPOSALS_PATH}/texts?id={id}");
     let kept = reader.send_ok("GET", &texts).await;
     assert!(
         kept[0]["content"] == "pool: [10" && kept[0]["syntaxError"].is_string(),
         "{kept}"
     );
-    assert_rejected_with(stranger.ask("GET", &texts, "").await, "authorization failed");
-    assert_eq!(stranger.send_ok("GET", PROPOSALS).await, json!([]));
+    assert_rejection_contains(
+        stranger.send_request("GET", &texts, "").await,
+        "authorization failed",
+    );
+    assert_eq!(stranger.send_ok("GET", PROPOSALS_PATH).await, json!([]));
     reader.propose("a: 1", None).await.expect("there is room again");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
-    let directory = MockDirectory::with(&[]).await;
-    let door = server_with(&directory, &[]).await;
-    let admin = administrator(&door).await;
+    let directory = MockDirectory::start_with_entries(&[]).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = administrator(&server).await;
     let off = admin.propose("sale: off", Some(3_500)).await.expect("a time");
     let on = admin
         .propose("sale: on", Some(2_000))
         .await
         .expect("an earlier time");
     for made in [on, off] {
-        admin.until(&made["id"], |one| one["phase"] == "published").await;
+        admin
+            .wait_for_proposal(&made["id"], |one| one["phase"] == "published")
+            .await;
     }
-    door.close().await;
+    server.close().await;
 
-    let door = server_with(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let admin = administrator(&door).await;
+    let server = server_with_settings(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let admin = administrator(&server).await;
     admin.propose("sale: on", Some(600_000)).await.expect("a time");
-    assert_rejected_with(
+    assert_rejection_contains(
         admin.propose("sale: off", Some(900_000)).await,
         "need feature level 4",
     );
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_deleted_account_loses_approval() {
     let people = ["ann", "bob", "cat"].map(|name| ldap_account(name, "right", "ops"));
-    let directory = MockDirectory::with(&people).await;
-    let door = server_with(&directory, &[]).await;
-    let admin = administrator(&door).await;
+    let directory = MockDirectory::start_with_entries(&people).await;
+    let server = server_with_settings(&directory, &[]).await;
+    let admin = administrator(&server).await;
     let mut approvers = Vec::new();
     for name in ["ann", "bob", "cat"] {
-        approvers.push(Client(&door, token_of(&door, name, "right").await));
+        approvers.push(Client(&server, login_token(&server, name, "right").await));
     }
     let id = admin.propose("a: 1", None).await.expect("a proposal")["id"].take();
     for approver in &approvers {
-        approver.decide("approve", &id).await.expect("an approval");
+        approver
+            .apply_proposal_action("approve", &id)
+            .await
+            .expect("an approval");
     }
     // Ann has been renamed, Bob enters a wrong password, and Cat has left.
-    directory.change(|entries| {
+    directory.modify_entries(|entries| {
         entries.retain(|entry| !entry.dn.starts_with("uid=cat"));
         let values = entries.iter_mut().flat_map(|entry| &mut entry.attributes);
         values
@@ -198,18 +222,21 @@ async fn only_deleted_account_loses_approval() {
             .for_each(|(_, value)| value.push('a'));
     });
     for name in ["ann", "bob", "cat"] {
-        let answer = door
+        let answer = server
             .post("/nacos/v1/auth/login", &format!("username={name}&password=other"))
             .await;
         assert_eq!(answer.status, 403, "{answer:?}");
     }
-    admin.until(&id, |one| one["given"] == 2).await;
-    assert_rejected_with(
-        approvers[2].decide("approve", &id).await,
+    admin.wait_for_proposal(&id, |one| one["given"] == 2).await;
+    assert_rejection_contains(
+        approvers[2].apply_proposal_action("approve", &id).await,
         "you do not have write permission",
     );
     for approver in &approvers[..2] {
-        approver.decide("approve", &id).await.expect("it still counts");
+        approver
+            .apply_proposal_action("approve", &id)
+            .await
+            .expect("it still counts");
     }
-    door.close().await;
+    server.close().await;
 }

@@ -6,15 +6,15 @@ use serde_json::Value;
 use support::grpc_client;
 use support::grpc_node::Client;
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
-const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
+const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";
 
 /// Returns a server that temporarily rejects all requests, and a client that identifies itself as the Go SDK.
 async fn rejecting_server() -> (TestServer, Client) {
     let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let client = Client::at(server.grpc_address()).await;
-    until("the registry is ready", async || {
+    let client = Client::connect_to_address(server.grpc_address()).await;
+    wait_until("the registry is ready", async || {
         server
             .get("/nacos/v1/ns/instance/list?serviceName=a")
             .await
@@ -22,11 +22,15 @@ async fn rejecting_server() -> (TestServer, Client) {
             == 200
     })
     .await;
-    until("the limit is set", async || {
-        server.post(LIMITS, "address=127.0.0.1&requests=0").await.status == 200
+    wait_until("the limit is set", async || {
+        server
+            .post(LIMITS_PATH, "address=127.0.0.1&requests=0")
+            .await
+            .status
+            == 200
     })
     .await;
-    until("the limit holds", async || {
+    wait_until("the limit holds", async || {
         server
             .get("/nacos/v1/ns/instance/list?serviceName=a")
             .await
@@ -40,7 +44,9 @@ async fn rejecting_server() -> (TestServer, Client) {
 async fn stop_rejecting(server: &TestServer) {
     assert_eq!(
         server
-            .raw(format!("DELETE {LIMITS}?number=1 HTTP/1.1\r\nhost: x\r\n\r\n"))
+            .send_raw(format!(
+                "DELETE {LIMITS_PATH}?number=1 HTTP/1.1\r\nhost: x\r\n\r\n"
+            ))
             .await
             .status,
         200
@@ -76,14 +82,17 @@ async fn rejected_registration_and_subscription_take_effect_later() {
         ..SubscribeServiceRequest::default()
     };
     assert_eq!(
-        client.ask(&instance("registerInstance", "shop")).await.body["errorCode"],
+        client
+            .send_request(&instance("registerInstance", "shop"))
+            .await
+            .body["errorCode"],
         503
     );
-    assert_eq!(client.ask(&subscribe).await.body["errorCode"], 503);
+    assert_eq!(client.send_request(&subscribe).await.body["errorCode"], 503);
     stop_rejecting(&server).await;
     let mut hosts = Value::Null;
     while hosts[0]["ip"] != "10.0.0.1" {
-        let push = client.pushed().await;
+        let push = client.expect_push().await;
         hosts = grpc_client::json(&push)["serviceInfo"]["hosts"].take();
         client.acknowledge(&push, "NotifySubscriberResponse").await;
     }
@@ -93,8 +102,8 @@ async fn rejected_registration_and_subscription_take_effect_later() {
 #[tokio::test]
 async fn pending_redo_does_not_mark_node_full() {
     let (server, mut client) = rejecting_server().await;
-    client.ask(&instance("registerInstance", "shop")).await;
-    until("the repeated request is refused too", async || {
+    client.send_request(&instance("registerInstance", "shop")).await;
+    wait_until("the repeated request is refused too", async || {
         let metrics = server.get("/metrics").await.body;
         let value = |name: &str| -> u64 {
             let value = metrics.lines().find_map(|line| line.strip_prefix(name));
@@ -111,14 +120,20 @@ async fn pending_redo_does_not_mark_node_full() {
 #[tokio::test]
 async fn deregistration_and_disconnect_cancel_rejected_registration() {
     let (server, mut client) = rejecting_server().await;
-    let mut leaving = Client::at(server.grpc_address()).await;
-    leaving.ask(&instance("registerInstance", "disconnected")).await;
+    let mut leaving = Client::connect_to_address(server.grpc_address()).await;
+    leaving
+        .send_request(&instance("registerInstance", "disconnected"))
+        .await;
     drop(leaving);
-    client.ask(&instance("registerInstance", "deregistered")).await;
-    client.ask(&instance("deregisterInstance", "deregistered")).await;
-    client.ask(&instance("registerInstance", "wanted")).await;
+    client
+        .send_request(&instance("registerInstance", "deregistered"))
+        .await;
+    client
+        .send_request(&instance("deregisterInstance", "deregistered"))
+        .await;
+    client.send_request(&instance("registerInstance", "wanted")).await;
     stop_rejecting(&server).await;
-    until("the last one is listed", async || {
+    wait_until("the last one is listed", async || {
         is_listed(&server, "wanted").await
     })
     .await;

@@ -1,27 +1,27 @@
 //! The list of rejected clients shows which clients are rejected, and why.
 
 use serde_json::Value;
-use support::accounts::{server_with_auth, token, user};
+use support::accounts::{create_user, server_with_auth, token};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_user_is_listed_by_name() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
-    let job = user(&door, &admin, "job", "dev:*:*", "r").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
+    let job = create_user(&server, &admin, "job", "dev:*:*", "r").await;
     let read = format!("/nacos/v1/cs/configs?dataId=a&group=g&accessToken={job}");
-    assert!(door.get(&read).await.body.contains("authorization failed"));
+    assert!(server.get(&read).await.body.contains("authorization failed"));
     let lock =
         format!("/nacos/v3/console/rnacos/access/users/lock?username=job&locked=true&accessToken={admin}");
-    let locked = door
-        .raw(format!(
+    let locked = server
+        .send_raw(format!(
             "PUT {lock} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
         ))
         .await;
     assert_eq!(locked.status, 200, "{}", locked.body);
     // SDKs recognize this message and log in again.
-    assert!(door.get(&read).await.body.contains("token expired!"));
+    assert!(server.get(&read).await.body.contains("token expired!"));
 
-    let listed = door
+    let listed = server
         .get(&format!(
             "/nacos/v3/console/rnacos/access/observed?accessToken={admin}"
         ))
@@ -36,5 +36,5 @@ async fn locked_user_is_listed_by_name() {
         !listed.contains(r#""user":"""#) && !listed.contains("token expired"),
         "{listed}"
     );
-    door.close().await;
+    server.close().await;
 }

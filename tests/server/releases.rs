@@ -7,29 +7,30 @@ mod namespaces;
 mod undo;
 
 use serde_json::{Value, json};
-use support::accounts::{post, server_with_auth, token, user};
+use support::accounts::{create_user, post, server_with_auth, token};
 use support::test_server::TestServer;
 
 /// A server that requires authentication, with the namespaces `test` and `prod`.
-struct Site {
+struct ReleaseFixture {
     door: TestServer,
     admin: String,
 }
 
-impl Site {
-    async fn open() -> Site {
+impl ReleaseFixture {
+    async fn open() -> ReleaseFixture {
         let door = server_with_auth().await;
         let admin = token(&door, "nacos").await;
-        let site = Site { door, admin };
+        let site = ReleaseFixture { door, admin };
         for id in ["test", "prod"] {
             let form = format!("namespaceId={id}&namespaceName={id}");
-            site.ask("POST", "/v3/admin/core/namespace", &form).await;
+            site.send_admin_request("POST", "/v3/admin/core/namespace", &form)
+                .await;
         }
         site
     }
 
     async fn user(&self, name: &str, resource: &str, action: &str) -> String {
-        user(&self.door, &self.admin, name, resource, action).await
+        create_user(&self.door, &self.admin, name, resource, action).await
     }
 
     async fn allow_emergencies(&self, name: &str) {
@@ -44,13 +45,13 @@ impl Site {
              content-length: {}\r\n\r\n{body}",
             body.len()
         );
-        let answer = self.door.raw(request).await;
+        let answer = self.door.send_raw(request).await;
         let mut body: Value = serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("{answer:?}"));
         (answer.status, body["data"].take())
     }
 
     /// Sends a request as the administrator, and returns the `data` field of the response.
-    async fn ask(&self, verb: &str, path: &str, query: &str) -> Value {
+    async fn send_admin_request(&self, verb: &str, path: &str, query: &str) -> Value {
         let (status, data) = self.send(&self.admin, verb, &format!("{path}?{query}"), "").await;
         assert!([200, 404].contains(&status), "{verb} {path}?{query}: {data}");
         if status == 200 { data } else { Value::Null }
@@ -70,8 +71,12 @@ impl Site {
     /// Returns a config as clients can read it: content, attributes and gray versions.
     async fn config(&self, namespace: &str, name: &str) -> Value {
         let query = format!("namespaceId={namespace}&groupName=g&dataId={name}");
-        let formal = self.ask("GET", "/v3/admin/cs/config", &query).await;
-        let variants = self.ask("GET", "/v3/admin/cs/config/gray", &query).await;
+        let formal = self
+            .send_admin_request("GET", "/v3/admin/cs/config", &query)
+            .await;
+        let variants = self
+            .send_admin_request("GET", "/v3/admin/cs/config/gray", &query)
+            .await;
         let variants = variants.as_array().expect("a list").iter();
         let variants: Vec<_> = variants
             .map(|it| json!([it["grayName"], it["grayRule"], it["content"]]))
@@ -123,7 +128,7 @@ fn ai_target(kind: &str, namespace: &str, version: &str, template: &str) -> Stri
     )
 }
 
-fn with(mut object: Value, more: Value) -> Value {
+fn merge_json_objects(mut object: Value, more: Value) -> Value {
     for (name, value) in more.as_object().expect("an object") {
         object[name] = value.clone();
     }
@@ -132,7 +137,7 @@ fn with(mut object: Value, more: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn history_and_audit_record_id_of_multi_entry_release() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let first = site
         .release(json!({"changes": [change("prod", "a", Some("1"))]}))
         .await;
@@ -142,14 +147,16 @@ async fn history_and_audit_record_id_of_multi_entry_release() {
         .await;
     assert!(id.is_u64() && second["release"] == *id, "{first} {second}");
     let history = site
-        .ask(
+        .send_admin_request(
             "GET",
             "/v3/admin/cs/history/list",
             "namespaceId=prod&groupName=g&dataId=b&pageNo=1&pageSize=9",
         )
         .await;
     assert_eq!(history["pageItems"][0]["release"], *id);
-    let audit = site.ask("GET", "/v3/console/rnacos/audit", "pageSize=3").await;
+    let audit = site
+        .send_admin_request("GET", "/v3/console/rnacos/audit", "pageSize=3")
+        .await;
     let ids = [0, 1, 2].map(|row| &audit["items"][row]["release"]);
     assert_eq!(ids, [id, id, &Value::Null]);
     let other = site.user("tess", "test:*:*", "rw").await;
@@ -160,7 +167,7 @@ async fn history_and_audit_record_id_of_multi_entry_release() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_request_is_rejected() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let changes = json!({"changes": [change("prod", "a", Some("1"))]});
     for more in [
         json!({"dryrun": true}),
@@ -173,7 +180,7 @@ async fn ambiguous_request_is_rejected() {
         json!({"reason": "x".repeat(1_025)}),
     ] {
         let (status, why) = site
-            .try_release(&site.admin, &with(changes.clone(), more.clone()))
+            .try_release(&site.admin, &merge_json_objects(changes.clone(), more.clone()))
             .await;
         assert_eq!(status, 400, "{more}: {why}");
     }
@@ -189,9 +196,9 @@ async fn ambiguous_request_is_rejected() {
         form(&[("changes", &misspelled.to_string())])
     );
     assert_eq!(site.send(&site.admin, "POST", &batch, "").await.0, 400);
-    let asked = with(changes.clone(), json!({"dryRun": true})).to_string();
+    let asked = merge_json_objects(changes.clone(), json!({"dryRun": true})).to_string();
     assert_eq!(site.send(&site.admin, "POST", proposals, &asked).await.0, 200);
-    assert_eq!(site.ask("GET", proposals, "").await, json!([]));
+    assert_eq!(site.send_admin_request("GET", proposals, "").await, json!([]));
     let dry = "/v3/console/rnacos/releases?dryRun=true";
     assert_eq!(
         site.send(&site.admin, "POST", dry, &changes.to_string()).await.0,
@@ -203,14 +210,16 @@ async fn ambiguous_request_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_can_propose_cloning_configs() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let reader = site.user("rita", "*:*:*", "r").await;
     let changes = ["a", "b"].map(|name| change("test", name, Some("new")));
     site.release(json!({"changes": changes})).await;
     let mut chosen = Vec::new();
     for name in ["a", "b"] {
         let query = format!("namespaceId=test&groupName=g&dataId={name}");
-        chosen.push(json!({"cfgId": site.ask("GET", "/v3/admin/cs/config", &query).await["id"]}));
+        chosen.push(
+            json!({"cfgId": site.send_admin_request("GET", "/v3/admin/cs/config", &query).await["id"]}),
+        );
     }
     let (target, chosen) = (
         "/v3/console/cs/config/clone?targetNamespaceId=prod",
@@ -227,7 +236,7 @@ async fn reader_can_propose_cloning_configs() {
         .await;
     assert_eq!(site.config("prod", "b").await[0][0], Value::Null);
     let id = &done["proposal"];
-    site.ask(
+    site.send_admin_request(
         "PUT",
         "/v3/console/rnacos/proposals",
         &format!("action=publish&id={id}&revision={id}"),
@@ -239,9 +248,9 @@ async fn reader_can_propose_cloning_configs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let tess = site.user("tess", "test:*:*", "rw").await;
-    site.ask(
+    site.send_admin_request(
         "POST",
         "/v1/auth/permissions",
         "role=of-tess&resource=prod:*:*&action=r",
@@ -255,7 +264,7 @@ async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
     let revised = json!({"changes": [change("prod", "a", Some("2"))], "proposal": own, "revision": own});
     assert_eq!(site.try_release(&tess, &revised).await.0, 200);
     let shown = site
-        .ask("GET", "/v3/console/rnacos/proposals", &format!("id={other}"))
+        .send_admin_request("GET", "/v3/console/rnacos/proposals", &format!("id={other}"))
         .await;
     assert_eq!(
         [&shown[0]["isOutdated"], &shown[0]["configs"][0]["oldMd5"]],

@@ -2,7 +2,7 @@
 
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
-use support::wait::until;
+use support::wait::wait_until;
 
 use std::io::{Cursor, Write as _};
 
@@ -10,30 +10,30 @@ use proto::nacos::config::ConfigPublishRequest;
 use serde_json::{Value, json};
 
 const INVALID_YAML: &str = "a%3A%20b%3A%20c";
-const REASON: &str = "no valid YAML, line 1, column 5";
+const EXPECTED_SYNTAX_ERROR: &str = "no valid YAML, line 1, column 5";
 
-async fn open(mode: &str) -> TestServer {
-    let door = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    set(&door, mode, "").await;
-    door
+async fn start_server(mode: &str) -> TestServer {
+    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    set_syntax_check(&server, mode, "").await;
+    server
 }
 
-async fn set(door: &TestServer, mode: &str, patterns: &str) {
+async fn set_syntax_check(server: &TestServer, mode: &str, patterns: &str) {
     let target =
         format!("/nacos/v3/console/rnacos/syntax?namespaceId=public&mode={mode}&patterns={patterns}");
     let put = format!("PUT {target} HTTP/1.1\r\nhost: x\r\n\r\n");
-    let answer = door.raw(put).await;
+    let answer = server.send_raw(put).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
 /// Publishes through one of the routes.
-async fn publish(door: &TestServer, path: &str, data_id: &str, more: &str) -> HttpResponse {
+async fn publish(server: &TestServer, path: &str, data_id: &str, more: &str) -> HttpResponse {
     let form = format!("dataId={data_id}&group=g&groupName=g{more}");
-    door.post(&format!("/nacos{path}"), &form).await
+    server.post(&format!("/nacos{path}"), &form).await
 }
 
 /// Imports a zip file with one config.
-async fn import(door: &TestServer, data_id: &str, content: &str) -> Value {
+async fn import(server: &TestServer, data_id: &str, content: &str) -> Value {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let options = zip::write::SimpleFileOptions::default();
     zip.start_file(format!("g/{data_id}"), options).expect("an entry");
@@ -46,13 +46,13 @@ async fn import(door: &TestServer, data_id: &str, content: &str) -> Value {
          content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
-    let answer = door.raw([request.as_bytes(), &body].concat()).await;
+    let answer = server.send_raw([request.as_bytes(), &body].concat()).await;
     let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
     answer["data"].clone()
 }
 
-async fn ask(door: &TestServer, target: &str) -> Value {
-    let answer = door.get(&format!("/nacos{target}")).await;
+async fn get_json(server: &TestServer, target: &str) -> Value {
+    let answer = server.get(&format!("/nacos{target}")).await;
     assert_eq!(answer.status, 200, "{target}: {}", answer.body);
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
@@ -60,7 +60,7 @@ async fn ask(door: &TestServer, target: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_content_is_rejected_on_every_write_path() {
-    let door = open("refuse").await;
+    let server = start_server("refuse").await;
     for (path, more) in [
         ("/v1/cs/configs", ""),
         ("/v2/cs/config", ""),
@@ -73,25 +73,29 @@ async fn invalid_content_is_rejected_on_every_write_path() {
             "&grayName=n&grayType=beta&grayRuleExp=10.0.0.1",
         ),
     ] {
-        let answer = publish(&door, path, "a.yaml", &format!("&content={INVALID_YAML}{more}")).await;
+        let answer = publish(&server, path, "a.yaml", &format!("&content={INVALID_YAML}{more}")).await;
         assert_eq!(answer.status, 400, "{path}{more}: {}", answer.body);
-        assert!(answer.body.contains(REASON), "{path}{more}: {}", answer.body);
+        assert!(
+            answer.body.contains(EXPECTED_SYNTAX_ERROR),
+            "{path}{more}: {}",
+            answer.body
+        );
     }
-    let mut sdk = Client::at(door.grpc_address()).await;
+    let mut sdk = Client::connect_to_address(server.grpc_address()).await;
     let request = ConfigPublishRequest {
         data_id: "a.yaml".into(),
         group: "g".into(),
         content: "a: b: c".into(),
         ..ConfigPublishRequest::default()
     };
-    let answer = sdk.ask(&request).await;
+    let answer = sdk.send_request(&request).await;
     assert_eq!(answer.body["errorCode"], 400, "{:?}", answer.body);
-    let imported = import(&door, "a.yaml", "a: b: c").await;
+    let imported = import(&server, "a.yaml", "a: b: c").await;
     assert_eq!(imported["succCount"], 0, "{imported}");
-    assert!(imported.to_string().contains(REASON), "{imported}");
+    assert!(imported.to_string().contains(EXPECTED_SYNTAX_ERROR), "{imported}");
 
     // A copy from a namespace without the check.
-    let made = door
+    let made = server
         .post(
             "/nacos/v3/admin/core/namespace",
             "customNamespaceId=free&namespaceName=free",
@@ -100,13 +104,13 @@ async fn invalid_content_is_rejected_on_every_write_path() {
     assert_eq!(made.status, 200, "{}", made.body);
     let free = format!("&namespaceId=free&content={INVALID_YAML}");
     assert_eq!(
-        publish(&door, "/v3/admin/cs/config", "a.yaml", &free)
+        publish(&server, "/v3/admin/cs/config", "a.yaml", &free)
             .await
             .status,
         200
     );
-    let source = ask(
-        &door,
+    let source = get_json(
+        &server,
         "/v3/admin/cs/config?namespaceId=free&groupName=g&dataId=a.yaml",
     )
     .await;
@@ -116,8 +120,8 @@ async fn invalid_content_is_rejected_on_every_write_path() {
          content-length: {}\r\n\r\n{body}",
         body.len()
     );
-    let cloned = door.raw(clone).await;
-    assert!(cloned.body.contains(REASON), "{}", cloned.body);
+    let cloned = server.send_raw(clone).await;
+    assert!(cloned.body.contains(EXPECTED_SYNTAX_ERROR), "{}", cloned.body);
 
     // Valid, encrypted and exempt contents are accepted.
     for (data_id, more) in [
@@ -127,61 +131,66 @@ async fn invalid_content_is_rejected_on_every_write_path() {
         ("b.yaml", "&content=a%3A%20b%3A%20c&encryptedDataKey=k"),
         ("b.yaml", "&content=a%3A%20b%3A%20c&tag=t"),
     ] {
-        let answer = publish(&door, "/v3/admin/cs/config", data_id, more).await;
+        let answer = publish(&server, "/v3/admin/cs/config", data_id, more).await;
         assert_eq!(answer.status, 200, "{data_id}{more}: {}", answer.body);
     }
-    set(
-        &door,
+    set_syntax_check(
+        &server,
         "refuse",
         "%5B%7B%22dataId%22%3A%22free*%22%2C%22mode%22%3A%22off%22%7D%5D",
     )
     .await;
     let exempt = publish(
-        &door,
+        &server,
         "/v3/admin/cs/config",
         "free.yaml",
         &format!("&content={INVALID_YAML}"),
     )
     .await;
     assert_eq!(exempt.status, 200, "{}", exempt.body);
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn warning_appears_in_response_history_and_audit_log() {
-    let door = open("warn").await;
+    let server = start_server("warn").await;
     let more = format!("&content={INVALID_YAML}&message=why");
-    let answer = publish(&door, "/v3/admin/cs/config", "a.yaml", &more).await;
+    let answer = publish(&server, "/v3/admin/cs/config", "a.yaml", &more).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let warning = answer.header("x-rnacos-warning").expect("a warning");
-    assert!(warning.starts_with(REASON), "{warning}");
-    let imported = import(&door, "b.yaml", "a: b: c").await;
+    assert!(warning.starts_with(EXPECTED_SYNTAX_ERROR), "{warning}");
+    let imported = import(&server, "b.yaml", "a: b: c").await;
     assert_eq!(imported["succCount"], 1, "{imported}");
     assert_eq!(imported["warnData"][0]["dataId"], "b.yaml", "{imported}");
 
-    let history = ask(
-        &door,
+    let history = get_json(
+        &server,
         "/v3/admin/cs/history/list?groupName=g&dataId=a.yaml&pageNo=1&pageSize=9",
     )
     .await;
     assert!(
-        history.to_string().contains(&format!("why; {REASON}")),
+        history
+            .to_string()
+            .contains(&format!("why; {EXPECTED_SYNTAX_ERROR}")),
         "{history}"
     );
-    let audit = ask(&door, "/v3/console/rnacos/audit?target=a.yaml").await;
+    let audit = get_json(&server, "/v3/console/rnacos/audit?target=a.yaml").await;
     let row = &audit["items"][0];
     assert!(
-        row["reason"].as_str().expect("a reason").contains(REASON),
+        row["reason"]
+            .as_str()
+            .expect("a reason")
+            .contains(EXPECTED_SYNTAX_ERROR),
         "{row}"
     );
     assert_eq!(row["newMd5"].as_str().map(str::len), Some(32), "{row}");
 
     // A rollback to older content only causes a warning.
-    let fixed = publish(&door, "/v3/admin/cs/config", "a.yaml", "&content=a%3A%20b").await;
+    let fixed = publish(&server, "/v3/admin/cs/config", "a.yaml", "&content=a%3A%20b").await;
     assert_eq!(fixed.header("x-rnacos-warning"), None);
-    set(&door, "refuse", "").await;
+    set_syntax_check(&server, "refuse", "").await;
     let back = publish(
-        &door,
+        &server,
         "/v3/admin/cs/config",
         "a.yaml",
         &format!("&content={INVALID_YAML}"),
@@ -189,7 +198,7 @@ async fn warning_appears_in_response_history_and_audit_log() {
     .await;
     assert_eq!(back.status, 200, "{}", back.body);
     assert!(back.header("x-rnacos-warning").is_some());
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -198,15 +207,15 @@ async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_FEATURE_LEVEL_MAX", "2"),
     ];
-    let door = TestServer::start(&settings).await;
+    let server = TestServer::start(&settings).await;
     for request in [
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn",
         "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",
     ] {
         let request = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
         // A new node gives the same response until it is ready.
-        let answer = until("it names the feature level", async || {
-            let answer = door.raw(&request).await;
+        let answer = wait_until("it names the feature level", async || {
+            let answer = server.send_raw(&request).await;
             let names_it = ["need feature level 3", "needs feature level 3"]
                 .iter()
                 .any(|text| answer.body.contains(text));
@@ -215,5 +224,5 @@ async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
         .await;
         assert_eq!(answer.status, 503);
     }
-    door.close().await;
+    server.close().await;
 }

@@ -1,7 +1,7 @@
 //! Webhooks against an in-process receiver: the messages that it gets, and what happens while it rejects them.
 
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
 use std::sync::{Arc, Mutex};
 
@@ -26,13 +26,13 @@ enum ReceiverBehavior {
 
 /// A received message.
 #[derive(Clone, Debug)]
-struct Received {
+struct ReceivedMessage {
     head: String,
     body: Value,
     mood: ReceiverBehavior,
 }
 
-impl Received {
+impl ReceivedMessage {
     fn header(&self, name: &str) -> &str {
         let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
         let found = lines.find(|(key, _)| key.eq_ignore_ascii_case(name));
@@ -49,7 +49,7 @@ impl Received {
 struct Receiver {
     url: String,
     mood: Arc<Mutex<ReceiverBehavior>>,
-    received: Arc<Mutex<Vec<Received>>>,
+    received: Arc<Mutex<Vec<ReceivedMessage>>>,
 }
 
 impl Receiver {
@@ -77,7 +77,7 @@ impl Receiver {
                     assert!(count > 0, "half a request: {text}");
                 };
                 let mood = *here.mood.lock().expect("the mood");
-                let received = Received { head, body, mood };
+                let received = ReceivedMessage { head, body, mood };
                 let count = received.targets().len();
                 here.received.lock().expect("the messages").push(received);
                 let (status, length) = match mood {
@@ -99,8 +99,8 @@ impl Receiver {
     }
 
     /// Waits for a message that satisfies `wanted`.
-    async fn message(&self, wanted: impl Fn(&Received) -> bool) -> Received {
-        until("the message comes", async || {
+    async fn wait_for_message(&self, wanted: impl Fn(&ReceivedMessage) -> bool) -> ReceivedMessage {
+        wait_until("the message comes", async || {
             let received = self.received.lock().expect("the messages");
             let found = received.iter().find(|one| wanted(one));
             found.cloned().ok_or_else(|| format!("{received:?}"))
@@ -109,9 +109,9 @@ impl Receiver {
     }
 }
 
-async fn add(door: &TestServer, url: &str, more: &str) -> Value {
+async fn add_webhook(server: &TestServer, url: &str, more: &str) -> Value {
     let url = url.replace(':', "%3A").replace('?', "%3F").replace('=', "%3D");
-    let answer = door
+    let answer = server
         .post("/nacos/v3/console/rnacos/webhooks", &format!("url={url}{more}"))
         .await;
     assert_eq!(answer.status, 200, "{}", answer.body);
@@ -119,14 +119,14 @@ async fn add(door: &TestServer, url: &str, more: &str) -> Value {
     body["data"].clone()
 }
 
-async fn publish(door: &TestServer, data_id: &str, content: &str) {
+async fn publish(server: &TestServer, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&content={content}&message=why");
-    let answer = door.post("/nacos/v3/admin/cs/config", &form).await;
+    let answer = server.post("/nacos/v3/admin/cs/config", &form).await;
     assert_eq!(answer.status, 200, "{}", answer.body);
 }
 
 /// Imports configs named `c0`, `c1` and so on from a zip file.
-async fn import(door: &TestServer, count: usize) {
+async fn import(server: &TestServer, count: usize) {
     let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     for number in 0..count {
         let options = zip::write::SimpleFileOptions::default();
@@ -141,13 +141,13 @@ async fn import(door: &TestServer, count: usize) {
          content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
-    let imported = door.raw([request.as_bytes(), &body].concat()).await;
+    let imported = server.send_raw([request.as_bytes(), &body].concat()).await;
     let done = format!("\"succCount\":{count}");
     assert!(imported.body.contains(&done), "{}", imported.body);
 }
 
-async fn test(door: &TestServer) -> Value {
-    let answer = door
+async fn send_test_message(server: &TestServer) -> Value {
+    let answer = server
         .post("/nacos/v3/console/rnacos/webhooks/test", "number=1")
         .await;
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
@@ -160,15 +160,15 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let door = TestServer::open(&settings).await;
+    let server = TestServer::open(&settings).await;
     let receiver = Receiver::open().await;
-    publish(&door, "before", "0").await;
+    publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
-    let made = add(&door, &receiver.url, filter).await;
+    let made = add_webhook(&server, &receiver.url, filter).await;
     assert!(made["secret"].as_str().expect("a secret").starts_with("whsec_"));
-    publish(&door, "b", "1").await;
-    publish(&door, "a1", "1").await;
-    let first = receiver.message(|one| !one.targets().is_empty()).await;
+    publish(&server, "b", "1").await;
+    publish(&server, "a1", "1").await;
+    let first = receiver.wait_for_message(|one| !one.targets().is_empty()).await;
     assert_eq!(first.targets(), ["public:g:config/a1"]);
     let change = &first.body["changes"][0];
     assert_eq!(
@@ -192,18 +192,20 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
 
     // Rejected changes are resent, together with the changes since then.
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Refuses;
-    publish(&door, "a2", "1").await;
+    publish(&server, "a2", "1").await;
     receiver
-        .message(|one| one.mood == ReceiverBehavior::Refuses)
+        .wait_for_message(|one| one.mood == ReceiverBehavior::Refuses)
         .await;
-    publish(&door, "a3", "1").await;
+    publish(&server, "a3", "1").await;
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Talks;
-    let again = receiver.message(|one| one.mood == ReceiverBehavior::Talks).await;
+    let again = receiver
+        .wait_for_message(|one| one.mood == ReceiverBehavior::Talks)
+        .await;
     assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Accepts;
-    publish(&door, "a4", "1").await;
+    publish(&server, "a4", "1").await;
     let last = receiver
-        .message(|one| one.targets().contains(&"public:g:config/a4"))
+        .wait_for_message(|one| one.targets().contains(&"public:g:config/a4"))
         .await;
     assert_eq!(
         last.targets(),
@@ -211,8 +213,8 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         "a long answer is one, too"
     );
 
-    let attempts = until("the last attempt is listed", async || {
-        let answer = door
+    let attempts = wait_until("the last attempt is listed", async || {
+        let answer = server
             .get("/nacos/v3/console/rnacos/webhooks/deliveries?number=1")
             .await;
         let attempts = serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take();
@@ -221,22 +223,22 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     .await;
     let accepted: Vec<_> = attempts.iter().map(|one| one["isAccepted"] == true).collect();
     assert_eq!(accepted, [true, true, false, true], "{attempts:?}");
-    let activity = door
+    let activity = server
         .get("/nacos/v3/console/rnacos/activity?kind=webhook")
         .await
         .body;
     assert!(activity.contains("webhook.add"), "{activity}");
 
     // No output reveals more of the URL than its host.
-    assert_eq!(test(&door).await["isAccepted"], true);
-    let listed = door.get("/nacos/v3/console/rnacos/webhooks").await.body;
+    assert_eq!(send_test_message(&server).await["isAccepted"], true);
+    let listed = server.get("/nacos/v3/console/rnacos/webhooks").await.body;
     assert!(listed.contains("127.0.0.1"), "{listed}");
-    let audit = door.get("/nacos/v3/console/rnacos/audit").await.body;
+    let audit = server.get("/nacos/v3/console/rnacos/audit").await.body;
     assert!(audit.contains("webhook.set"), "{audit}");
     for text in [listed, audit] {
         assert!(!text.contains("hidden") && !text.contains("whsec_"), "{text}");
     }
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -246,50 +248,51 @@ async fn size_limited_receiver_gets_smaller_messages() {
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let door = TestServer::open(&settings).await;
+    let server = TestServer::open(&settings).await;
     let receiver = Receiver::open().await;
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Small(30);
-    publish(&door, "before", "0").await;
-    add(
-        &door,
+    publish(&server, "before", "0").await;
+    add_webhook(
+        &server,
         &receiver.url,
         "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D",
     )
     .await;
-    import(&door, COUNT).await;
+    import(&server, COUNT).await;
     receiver
-        .message(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
+        .wait_for_message(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let accepted = received.iter().filter(|one| one.targets().len() <= 30);
-    let targets: Vec<_> = accepted.flat_map(Received::targets).collect();
+    let targets: Vec<_> = accepted.flat_map(ReceivedMessage::targets).collect();
     let wanted: Vec<_> = (0..COUNT)
         .map(|number| format!("public:g:config/c{number}"))
         .collect();
     assert_eq!(targets, wanted, "each change once, in the order of the log");
-    door.close().await;
+    server.close().await;
 }
 
 /// A new leader resumes where its predecessor stopped. Here it is the same server after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_delivered_completely_across_leader_restart() {
     const COUNT: usize = 1_000;
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let door = TestServer::open_in(Arc::clone(&folder), &settings).await;
+    let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
     let receiver = Receiver::open().await;
-    door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
-    add(&door, &receiver.url, "").await;
-    import(&door, COUNT).await;
-    door.close().await;
+    add_webhook(&server, &receiver.url, "").await;
+    import(&server, COUNT).await;
+    server.close().await;
 
-    let door = TestServer::open_in(folder, &settings).await;
+    let server = TestServer::start_in_directory(dir, &settings).await;
     receiver
-        .message(|one| one.targets().contains(&"public:g:config/c999"))
+        .wait_for_message(|one| one.targets().contains(&"public:g:config/c999"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let mut numbers = Vec::new();
@@ -311,7 +314,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
     let configs = targets.iter().filter(|target| target.contains(":config/c"));
     assert_eq!(configs.count(), COUNT);
     assert!(received.len() < COUNT / 10, "{} messages", received.len());
-    door.close().await;
+    server.close().await;
 }
 
 const SETTINGS: [(&str, &str); 2] = [
@@ -321,53 +324,53 @@ const SETTINGS: [(&str, &str); 2] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chat_messages_are_localized_and_omit_config_content() {
-    let door = TestServer::open(&SETTINGS).await;
+    let server = TestServer::open(&SETTINGS).await;
     let warn =
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
-    assert_eq!(door.raw(warn).await.status, 200);
+    assert_eq!(server.send_raw(warn).await.status, 200);
     let receiver = Receiver::open().await;
-    add(&door, &receiver.url, "&form=slack").await;
-    add(&door, &receiver.url, "&form=slack&language=zh").await;
-    publish(&door, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
+    add_webhook(&server, &receiver.url, "&form=slack").await;
+    add_webhook(&server, &receiver.url, "&form=slack&language=zh").await;
+    publish(&server, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
     for sentence in [
         "127.0.0.1 published the config a.yaml (public / g). Reason: why; no valid YAML, line 2, column 1",
         "127.0.0.1 发布了配置 a.yaml（public / g）。原因：why; no valid YAML, line 2, column 1",
     ] {
         receiver
-            .message(|one| {
+            .wait_for_message(|one| {
                 one.body["text"]
                     .as_str()
                     .is_some_and(|text| text.contains(sentence))
             })
             .await;
     }
-    let audit = door.get("/nacos/v3/console/rnacos/audit").await.body;
+    let audit = server.get("/nacos/v3/console/rnacos/audit").await.body;
     assert!(!audit.contains("sk-live"), "{audit}");
-    door.close().await;
+    server.close().await;
 }
 
 /// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn sequence_numbers_do_not_repeat_after_restore() {
     let (files, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::open().await);
-    let number_of_a_change = async |door: &TestServer, data_id: &str| {
-        add(
-            door,
+    let number_of_a_change = async |server: &TestServer, data_id: &str| {
+        add_webhook(
+            server,
             &receiver.url,
             "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D",
         )
         .await;
-        publish(door, data_id, "1").await;
+        publish(server, data_id, "1").await;
         let target = format!("public:g:config/{data_id}");
-        let message = receiver.message(|one| one.targets() == [&target]).await;
+        let message = receiver.wait_for_message(|one| one.targets() == [&target]).await;
         message.body["changes"][0]["number"].as_u64().expect("a number")
     };
-    let door = TestServer::open(&SETTINGS).await;
+    let server = TestServer::open(&SETTINGS).await;
     let file = files.path().join("backup");
     let mut backup = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     backup
         .env_clear()
-        .env("RNACOS_URL", format!("http://{}", door.address()));
+        .env("RNACOS_URL", format!("http://{}", server.address()));
     let made = backup
         .arg("backup")
         .arg(&file)
@@ -375,39 +378,42 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
         .output()
         .expect("it runs");
     assert!(made.status.success(), "{made:?}");
-    let before = number_of_a_change(&door, "before").await;
+    let before = number_of_a_change(&server, "before").await;
     assert!(before < 10, "the number of the audit log: {before}");
-    door.close().await;
+    server.close().await;
 
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
     let backup = engine::backup::Backup::open(&file).expect("a backup");
-    backup.restore(folder.path(), 1, "127.0.0.1:0").expect("restored");
-    let door = TestServer::open_in(folder, &SETTINGS).await;
-    door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+    backup.restore(dir.path(), 1, "127.0.0.1:0").expect("restored");
+    let server = TestServer::start_in_directory(dir, &SETTINGS).await;
+    server
+        .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
-    let after = number_of_a_change(&door, "after").await;
+    let after = number_of_a_change(&server, "after").await;
     assert!(after > before && after < 1 << 53, "{after}");
-    door.close().await;
+    server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
-    let (door, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
+    let (server, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Busy;
     // The form escapes the `%` of `%23` once more.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");
-    add(&door, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
-    publish(&door, "a", "1").await;
-    let first = receiver.message(|_| true).await;
+    add_webhook(&server, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
+    publish(&server, "a", "1").await;
+    let first = receiver.wait_for_message(|_| true).await;
     // The expected value is "ci:hidden#" in Base64.
     assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
     *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Gone;
-    let second = receiver.message(|one| one.mood == ReceiverBehavior::Gone).await;
-    let sent_ms = |one: &Received| one.body["sentMs"].as_i64().expect("a time");
+    let second = receiver
+        .wait_for_message(|one| one.mood == ReceiverBehavior::Gone)
+        .await;
+    let sent_ms = |one: &ReceivedMessage| one.body["sentMs"].as_i64().expect("a time");
     assert!(sent_ms(&second) - sent_ms(&first) >= 7_000);
     assert_eq!(second.header("webhook-id"), first.header("webhook-id"));
-    let listed = until("the server gives up", async || {
-        let listed = door.get("/nacos/v3/console/rnacos/webhooks").await.body;
+    let listed = wait_until("the server gives up", async || {
+        let listed = server.get("/nacos/v3/console/rnacos/webhooks").await.body;
         listed.contains("\"isStopped\":true").then_some(listed)
     })
     .await;
@@ -415,5 +421,5 @@ async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
         listed.contains("410 Gone") && !listed.contains("hidden"),
         "{listed}"
     );
-    door.close().await;
+    server.close().await;
 }

@@ -3,21 +3,22 @@
 use crate::Failure;
 use client::ClientError;
 
-const NO_LOGIN: &str = "login required; set RNACOS_USER and RNACOS_PASSWORD, or RNACOS_TOKEN";
-const BAD_LOGIN: &str =
+const LOGIN_REQUIRED_MESSAGE: &str = "login required; set RNACOS_USER and RNACOS_PASSWORD, or RNACOS_TOKEN";
+const INVALID_CREDENTIALS_MESSAGE: &str =
     "incorrect username or password; check --user and --password, or RNACOS_USER and RNACOS_PASSWORD";
-const BAD_TOKEN: &str = "the access token is invalid or has expired; check --token and RNACOS_TOKEN";
+const INVALID_TOKEN_MESSAGE: &str =
+    "the access token is invalid or has expired; check --token and RNACOS_TOKEN";
 
 /// Substrings of server error messages that are meant for SDKs, each with a user-facing replacement.
 const LOGIN_ERRORS: [(&str, &str); 7] = [
-    ("incorrect username or password", BAD_LOGIN),
+    ("incorrect username or password", INVALID_CREDENTIALS_MESSAGE),
     // The wording of servers up to version 0.4.
-    ("were wrong at the login", BAD_LOGIN),
-    ("User not found!", NO_LOGIN),
-    ("user not found!", NO_LOGIN),
-    ("token invalid!", BAD_TOKEN),
-    ("token expired!", BAD_TOKEN),
-    ("Invalid signature", BAD_TOKEN),
+    ("were wrong at the login", INVALID_CREDENTIALS_MESSAGE),
+    ("User not found!", LOGIN_REQUIRED_MESSAGE),
+    ("user not found!", LOGIN_REQUIRED_MESSAGE),
+    ("token invalid!", INVALID_TOKEN_MESSAGE),
+    ("token expired!", INVALID_TOKEN_MESSAGE),
+    ("Invalid signature", INVALID_TOKEN_MESSAGE),
 ];
 
 /// Formats an error, and mentions the flags that may fix it.

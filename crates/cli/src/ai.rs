@@ -12,12 +12,12 @@ use std::path::Path;
 use http::Method;
 use serde_json::Value;
 
-use self::publishing::{Change, NewVersion, Published, outcome_message};
+use self::publishing::{AiWriteRequest, NewVersion, VersionPublishResult, outcome_message};
 use crate::arguments::ai::{
     ChangeFlags, DeleteOptions, DocumentCommand, NamespaceTarget, PromptCommand, SkillCommand,
 };
 use crate::config::text_file::read_text;
-use crate::output::{counted, field};
+use crate::output::{field, format_count};
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
@@ -26,79 +26,91 @@ use engine::terminal::print_error;
 
 /// Kind of entry in the AI registry that a command reads or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum AiEntryKind {
     Mcp,
     Agent,
     Prompt,
     Skill,
 }
 
-impl Kind {
+impl AiEntryKind {
     /// Path of the routes for this kind, relative to `/v3/admin/ai`.
     fn path(self) -> &'static str {
         match self {
-            Kind::Mcp => "/mcp",
-            Kind::Agent => "/a2a",
-            Kind::Prompt => "/prompt",
-            Kind::Skill => "/skills",
+            AiEntryKind::Mcp => "/mcp",
+            AiEntryKind::Agent => "/a2a",
+            AiEntryKind::Prompt => "/prompt",
+            AiEntryKind::Skill => "/skills",
         }
     }
 
     /// The request parameter that carries the entry's name.
-    fn parameter(self) -> &'static str {
+    fn name_parameter(self) -> &'static str {
         match self {
-            Kind::Mcp => "mcpName",
-            Kind::Agent => "agentName",
-            Kind::Prompt => "promptKey",
-            Kind::Skill => "skillName",
+            AiEntryKind::Mcp => "mcpName",
+            AiEntryKind::Agent => "agentName",
+            AiEntryKind::Prompt => "promptKey",
+            AiEntryKind::Skill => "skillName",
         }
     }
 
-    fn noun(self) -> &'static str {
+    fn display_name(self) -> &'static str {
         match self {
-            Kind::Mcp => "MCP server",
-            Kind::Agent => "agent",
-            Kind::Prompt => "prompt",
-            Kind::Skill => "skill",
+            AiEntryKind::Mcp => "MCP server",
+            AiEntryKind::Agent => "agent",
+            AiEntryKind::Prompt => "prompt",
+            AiEntryKind::Skill => "skill",
         }
     }
 
     /// Extracts the entry's name from a row of a list response.
     fn name(self, row: &Value) -> String {
-        field(row, if self == Kind::Prompt { "promptKey" } else { "name" })
+        field(
+            row,
+            if self == AiEntryKind::Prompt {
+                "promptKey"
+            } else {
+                "name"
+            },
+        )
     }
 
     /// Extracts the latest version from a row of a list response.
-    fn latest(self, row: &Value) -> Option<String> {
+    fn latest_version(self, row: &Value) -> Option<String> {
         let found = match self {
-            Kind::Mcp | Kind::Agent => row.get("latestPublishedVersion"),
-            Kind::Prompt => row.get("latestVersion"),
-            Kind::Skill => row.pointer("/labels/latest"),
+            AiEntryKind::Mcp | AiEntryKind::Agent => row.get("latestPublishedVersion"),
+            AiEntryKind::Prompt => row.get("latestVersion"),
+            AiEntryKind::Skill => row.pointer("/labels/latest"),
         };
         found.and_then(Value::as_str).map(str::to_owned)
     }
 }
 
 impl NamespaceTarget {
-    async fn open(&self, settings: &Settings) -> Result<Context, Failure> {
+    async fn write_context(&self, settings: &Settings) -> Result<Context, Failure> {
         Context::open(&self.server, settings)?
-            .in_namespaces(&[&self.namespace])
+            .check_namespaces(&[&self.namespace])
             .await
     }
 
-    async fn read_only(&self, settings: &Settings) -> Result<Context, Failure> {
+    async fn read_only_context(&self, settings: &Settings) -> Result<Context, Failure> {
         Context::read_only(&self.server, settings)?
-            .in_namespaces(&[&self.namespace])
+            .check_namespaces(&[&self.namespace])
             .await
     }
 }
 
-async fn list(kind: Kind, pattern: &str, place: &NamespaceTarget, settings: &Settings) -> CommandResult {
-    let mut context = place.read_only(settings).await?;
+async fn list(
+    kind: AiEntryKind,
+    pattern: &str,
+    place: &NamespaceTarget,
+    settings: &Settings,
+) -> CommandResult {
+    let mut context = place.read_only_context(settings).await?;
     let params = [
         ("namespaceId", place.namespace.as_str()),
         ("search", "blur"),
-        (kind.parameter(), pattern),
+        (kind.name_parameter(), pattern),
     ];
     let found = context
         .client
@@ -112,7 +124,7 @@ async fn list(kind: Kind, pattern: &str, place: &NamespaceTarget, settings: &Set
             .to_owned();
         [
             kind.name(row),
-            kind.latest(row).unwrap_or_else(|| "-".to_owned()),
+            kind.latest_version(row).unwrap_or_else(|| "-".to_owned()),
             description,
         ]
     });
@@ -127,53 +139,57 @@ async fn list(kind: Kind, pattern: &str, place: &NamespaceTarget, settings: &Set
 
 /// Returns the version served to clients that do not specify one; `None` if there is no such version, or if the user
 /// has only write permission.
-async fn latest(
+async fn latest_version(
     context: &mut Context,
-    kind: Kind,
+    kind: AiEntryKind,
     name: &str,
     place: &NamespaceTarget,
 ) -> Result<Option<String>, Failure> {
     let params = [
         ("namespaceId", place.namespace.as_str()),
         ("search", "accurate"),
-        (kind.parameter(), name),
+        (kind.name_parameter(), name),
     ];
     let path = format!("/v3/admin/ai{}/list", kind.path());
     match context.client.extension_list(&path, &params).await {
         Ok(rows) => Ok(rows
             .iter()
             .find(|row| kind.name(row) == name)
-            .and_then(|row| kind.latest(row))),
+            .and_then(|row| kind.latest_version(row))),
         Err(ClientError::NotAllowed(_)) => Ok(None),
         Err(error) => Err(error.into()),
     }
 }
 
 /// Message suffix for a published version that did not become the latest.
-fn still_latest_note(latest: &str) -> String {
+fn not_latest_suffix(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
 /// Returns the server's error message if the entry or version does not exist.
 async fn not_found_message(
     context: &mut Context,
-    kind: Kind,
+    kind: AiEntryKind,
     name: &str,
     version: Option<&str>,
     place: &NamespaceTarget,
 ) -> Result<Option<String>, ClientError> {
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
-        (kind.parameter(), name),
+        (kind.name_parameter(), name),
     ];
     params.extend(version.map(|version| ("version", version)));
     let end = match (kind, version) {
-        (Kind::Prompt, _) => "/governance",
-        (Kind::Agent, None) => "/version/list",
+        (AiEntryKind::Prompt, _) => "/governance",
+        (AiEntryKind::Agent, None) => "/version/list",
         _ => "",
     };
     let path = format!("/v3/admin/ai{}{end}", kind.path());
-    match context.client.own(Method::GET, &path, &params).await {
+    match context
+        .client
+        .request_extension(Method::GET, &path, &params)
+        .await
+    {
         Ok(_) => Ok(None),
         Err(ClientError::NotFound(why)) => Ok(Some(why)),
         Err(error) => Err(error),
@@ -190,16 +206,16 @@ fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) ->
 }
 
 async fn remove(
-    kind: Kind,
+    kind: AiEntryKind,
     name: &str,
     deleted: &DeleteOptions,
     way: &ChangeFlags,
     place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
-    let (mut context, route) = (place.open(settings).await?, way.route.route());
+    let (mut context, route) = (place.write_context(settings).await?, way.route.route());
     let (whole, kept) = (
-        format!("{} {name}", kind.noun()),
+        format!("{} {name}", kind.display_name()),
         deleted.keep.map(|kept| kept.to_string()),
     );
     let (mut what, part) = match (&deleted.release, &kept) {
@@ -212,25 +228,25 @@ async fn remove(
     };
     // Except for MCP servers, the server responds "ok" even if the entry does not exist. An unreadable entry can still
     // be deleted.
-    if kind != Kind::Mcp
+    if kind != AiEntryKind::Mcp
         && let Ok(Some(why)) =
             not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
-        return Output::already_gone(context.json, deleted.existence.must_exist, why);
+        return Output::already_removed_result(context.json, deleted.existence.must_exist, why);
     }
     confirm(&context, "delete", &what, &route)?;
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
-        (kind.parameter(), name),
+        (kind.name_parameter(), name),
     ];
     params.extend(part);
     // The route that deletes an entire prompt or skill ignores the version parameter.
-    let end = if part.is_some() && matches!(kind, Kind::Prompt | Kind::Skill) {
+    let end = if part.is_some() && matches!(kind, AiEntryKind::Prompt | AiEntryKind::Skill) {
         "/versions"
     } else {
         ""
     };
-    let change = Change {
+    let change = AiWriteRequest {
         verb: Method::DELETE,
         path: &format!("{}{end}", kind.path()),
         params: &params,
@@ -238,7 +254,11 @@ async fn remove(
     };
     let (count, released) = change.send(&mut context, &way.message, &route).await?;
     if kept.is_some() {
-        what = format!("{} of {} {name}", counted(&count, "old version"), kind.noun());
+        what = format!(
+            "{} of {} {name}",
+            format_count(&count, "old version"),
+            kind.display_name()
+        );
     }
     Ok(release::output(
         &context,
@@ -247,18 +267,25 @@ async fn remove(
     ))
 }
 
-pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &Settings) -> CommandResult {
+pub(super) async fn run_document_command(
+    kind: AiEntryKind,
+    command: &DocumentCommand,
+    settings: &Settings,
+) -> CommandResult {
     match command {
         DocumentCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
         DocumentCommand::Get { name, release, place } => {
-            let mut context = place.read_only(settings).await?;
+            let mut context = place.read_only_context(settings).await?;
             let mut params = vec![
                 ("namespaceId", place.namespace.as_str()),
-                (kind.parameter(), name),
+                (kind.name_parameter(), name),
             ];
             params.extend(release.as_deref().map(|version| ("version", version)));
             let path = format!("/v3/admin/ai{}", kind.path());
-            let found = context.client.own(Method::GET, &path, &params).await?;
+            let found = context
+                .client
+                .request_extension(Method::GET, &path, &params)
+                .await?;
             Ok(Output::json(&found))
         }
         DocumentCommand::Put {
@@ -284,8 +311,8 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
     }
 }
 
-pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> CommandResult {
-    let kind = Kind::Prompt;
+pub(super) async fn run_prompt_command(command: &PromptCommand, settings: &Settings) -> CommandResult {
+    let kind = AiEntryKind::Prompt;
     match command {
         PromptCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
         PromptCommand::Rm {
@@ -300,13 +327,13 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
             label,
             place,
         } => {
-            let mut context = place.read_only(settings).await?;
+            let mut context = place.read_only_context(settings).await?;
             let mut params = vec![("namespaceId", place.namespace.as_str()), ("promptKey", name)];
             params.extend(release.as_deref().map(|version| ("version", version)));
             params.extend(label.as_deref().map(|label| ("label", label)));
             let found = context
                 .client
-                .own(Method::GET, "/v3/client/ai/prompt", &params)
+                .request_extension(Method::GET, "/v3/client/ai/prompt", &params)
                 .await?;
             if context.json {
                 return Ok(Output::json(&found));
@@ -337,8 +364,8 @@ async fn put_prompt(
         let why = format!("{} is empty; a prompt must have content", file.display());
         return Err(Failure::NotDone(why));
     }
-    let mut context = place.open(settings).await?;
-    let variables = match variables(&mut context, name, &template, place).await {
+    let mut context = place.write_context(settings).await?;
+    let variables = match template_variables(&mut context, name, &template, place).await {
         Ok(variables) => variables,
         Err(ClientError::NotFound(_)) => None,
         Err(ClientError::NotAllowed(_)) => {
@@ -353,19 +380,19 @@ async fn put_prompt(
     params.extend(variables.as_deref().map(|variables| ("variables", variables)));
     params.extend(number.map(|version| ("targetVersion", version)));
     let before = match number {
-        Some(_) => latest(&mut context, Kind::Prompt, name, place).await?,
+        Some(_) => latest_version(&mut context, AiEntryKind::Prompt, name, place).await?,
         None => None,
     };
     let mut made = publish(&mut context, name, params, None, way, place).await?;
     let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&made.version);
     made.said
-        .extend(before.filter(is_greater).map(|before| still_latest_note(&before)));
+        .extend(before.filter(is_greater).map(|before| not_latest_suffix(&before)));
     Ok(release::output(&context, made.said, &made.released))
 }
 
 /// Returns the variables for a new template as JSON, taken from the latest version. If the newest version is offline
 /// and has the same template, its variables are used instead, so that it is not published again.
-async fn variables(
+async fn template_variables(
     context: &mut Context,
     name: &str,
     template: &str,
@@ -376,7 +403,7 @@ async fn variables(
         [("namespaceId", place.namespace.as_str()), ("promptKey", name)],
     );
     let about = client
-        .own(Method::GET, "/v3/admin/ai/prompt/governance", &named)
+        .request_extension(Method::GET, "/v3/admin/ai/prompt/governance", &named)
         .await?;
     let published = about["versionDetails"].as_array().into_iter().flatten();
     let published = published.filter(|it| it["status"] == "online" || it["status"] == "offline");
@@ -387,7 +414,7 @@ async fn variables(
     for version in [newest, latest].into_iter().flatten() {
         let params = [&named[..], &[("version", version)]].concat();
         let found = client
-            .own(Method::GET, "/v3/admin/ai/prompt/version", &params)
+            .request_extension(Method::GET, "/v3/admin/ai/prompt/version", &params)
             .await?;
         if found["template"] == template || Some(version) == latest {
             return Ok(found
@@ -407,10 +434,11 @@ async fn publish(
     file: Option<&[u8]>,
     way: &ChangeFlags,
     place: &NamespaceTarget,
-) -> Result<Published, Failure> {
+) -> Result<VersionPublishResult, Failure> {
     let (route, noun) = (
         way.route.route(),
-        file.map_or(Kind::Prompt, |_| Kind::Skill).noun(),
+        file.map_or(AiEntryKind::Prompt, |_| AiEntryKind::Skill)
+            .display_name(),
     );
     confirm(context, "publish", &format!("a version of {noun} {name}"), &route)?;
     let new = NewVersion {
@@ -423,8 +451,8 @@ async fn publish(
     new.publish(context, &route).await
 }
 
-pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> CommandResult {
-    let kind = Kind::Skill;
+pub(super) async fn run_skill_command(command: &SkillCommand, settings: &Settings) -> CommandResult {
+    let kind = AiEntryKind::Skill;
     match command {
         SkillCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
         SkillCommand::Rm {
@@ -443,7 +471,14 @@ pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> Comman
             let mut chosen = Vec::new();
             chosen.extend(release.as_deref().map(|version| ("version", version)));
             chosen.extend(label.as_deref().map(|label| ("label", label)));
-            skills::get(place.read_only(settings).await?, name, &chosen, dir, place).await
+            skills::get(
+                place.read_only_context(settings).await?,
+                name,
+                &chosen,
+                dir,
+                place,
+            )
+            .await
         }
         SkillCommand::Push(pushed) => skills::push(pushed, settings).await,
     }

@@ -40,7 +40,7 @@ use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
 use self::server::Server;
 use self::webhook::WebhookCommand;
 use crate::profile;
-use crate::selection::Selection;
+use crate::selection::ServerSelection;
 use engine::settings::{self, Loaded, Mistakes, SETTINGS, Setting, interval};
 
 /// The command-line arguments, other than the settings.
@@ -265,7 +265,7 @@ pub(crate) enum Action {
 pub(crate) struct Parsed {
     pub(crate) action: Action,
     pub(crate) loaded: Loaded,
-    pub(crate) selection: Selection,
+    pub(crate) selection: ServerSelection,
     /// Whether the command has `--json`.
     pub(crate) json: bool,
 }
@@ -340,7 +340,7 @@ where
     };
     let loaded =
         settings::read(flags.clone(), environment.clone(), file, read_file).map_err(Refusal::Mistakes)?;
-    let selection = Selection {
+    let selection = ServerSelection {
         url: deepest(&matches, "url"),
         profile,
         flags,
@@ -390,7 +390,7 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
     Ok(Parsed {
         action,
         loaded,
-        selection: Selection::default(),
+        selection: ServerSelection::default(),
         json: false,
     })
 }

@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 
 use crate::arguments::backup::{BackupCommand, BackupQuery, RestoreCommand};
 use crate::config::plan::{DesiredConfig, PlanOptions, publish};
-use crate::output::counted;
+use crate::output::format_count;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, StreamedResponse};
-use domain::model::{ConfigKey, NamespaceId, date_time};
-use engine::backup::{Backup, BackupError, Counts, EntryWithAuthor, Manifest, PartialBackup};
+use domain::model::{ConfigKey, NamespaceId, format_date_time};
+use engine::backup::{Backup, BackupError, BackupItemCounts, EntryWithAuthor, Manifest, PartialBackup};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 
 /// Path at which administrators can download a backup.
-const ROUTE: &str = "/v3/console/rnacos/backup";
+const BACKUP_API_PATH: &str = "/v3/console/rnacos/backup";
 
 /// Warnings about the secrets that a backup contains.
 const ALL_SECRETS_WARNING: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
@@ -33,7 +33,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
             let namespace = NamespaceId::from(Some(name.place.namespace.as_str()));
             let key = ConfigKey::new(&namespace, &name.place.group, &name.data_id);
             let mut content = None;
-            each_config(&Backup::open(file)?, |config| {
+            for_each_config(&Backup::open(file)?, |config| {
                 if config.entry.key == key {
                     content = Some(config.entry.content);
                 }
@@ -65,9 +65,9 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
         ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {
-        let streamed = context.client.stream(ROUTE, &params).await?;
+        let streamed = context.client.stream(BACKUP_API_PATH, &params).await?;
         let mut out = io::stdout().lock();
-        receive(streamed, &mut out).await?;
+        copy_response_body(streamed, &mut out).await?;
         print_error(if is_for_others {
             NO_SECRETS_WARNING
         } else {
@@ -78,7 +78,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     let mut unfinished = file.as_os_str().to_owned();
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;
-    let (manifest, counts, _) = unfinished.persist_as(|_| file.to_owned())?;
+    let (manifest, counts, _) = unfinished.verify_and_persist(|_| file.to_owned())?;
     Ok(summary(command.server.json, &manifest, counts))
 }
 
@@ -88,19 +88,19 @@ pub(crate) async fn download(
     params: &[(&str, &str)],
     file: PathBuf,
 ) -> Result<PartialBackup, Failure> {
-    let streamed = client.stream(ROUTE, params).await?;
-    let folder = file
+    let streamed = client.stream(BACKUP_API_PATH, params).await?;
+    let dir = file
         .parent()
-        .filter(|folder| !folder.as_os_str().is_empty())
+        .filter(|dir| !dir.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    check_free_space(&streamed, folder)?;
+    check_free_space(&streamed, dir)?;
     let mut unfinished = PartialBackup::create(file)?;
-    receive(streamed, &mut unfinished).await?;
+    copy_response_body(streamed, &mut unfinished).await?;
     Ok(unfinished)
 }
 
 /// Checks the free space before the download, so that a large backup does not fill the disk.
-fn check_free_space(streamed: &StreamedResponse, folder: &Path) -> Result<(), Failure> {
+fn check_free_space(streamed: &StreamedResponse, dir: &Path) -> Result<(), Failure> {
     let header = streamed
         .headers
         .get("x-rnacos-bytes-max")
@@ -108,13 +108,11 @@ fn check_free_space(streamed: &StreamedResponse, folder: &Path) -> Result<(), Fa
     let needed = header
         .and_then(|value| value.parse::<u64>().ok())
         .unwrap_or_default();
-    let free = storage::statvfs(folder)()
-        .map_err(Failure::file(folder))?
-        .free_bytes;
+    let free = storage::statvfs(dir)().map_err(Failure::file(dir))?.free_bytes;
     if free < needed {
         return Err(Failure::NotDone(format!(
             "not enough disk space in {}: {} MiB free, but the backup may need {} MiB",
-            folder.display(),
+            dir.display(),
             free >> 20,
             needed >> 20
         )));
@@ -122,7 +120,7 @@ fn check_free_space(streamed: &StreamedResponse, folder: &Path) -> Result<(), Fa
     Ok(())
 }
 
-async fn receive(mut streamed: StreamedResponse, out: &mut impl Write) -> Result<(), Failure> {
+async fn copy_response_body(mut streamed: StreamedResponse, out: &mut impl Write) -> Result<(), Failure> {
     let (progress, mut received) = (Progress::new(None, Unit::Bytes), 0);
     while let Some(bytes) = streamed.next().await? {
         received += bytes.len() as u64;
@@ -134,21 +132,21 @@ async fn receive(mut streamed: StreamedResponse, out: &mut impl Write) -> Result
 }
 
 /// Reads a backup file, and shows the progress.
-fn read<T>(backup: &Backup, work: impl FnOnce(&Backup) -> T) -> T {
+fn read_with_progress<T>(backup: &Backup, work: impl FnOnce(&Backup) -> T) -> T {
     Progress::track_bytes_read(backup.size_bytes(), &backup.read_bytes(), || work(backup))
 }
 
-fn each_config(backup: &Backup, found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {
-    read(backup, |backup| backup.configs(found))
+fn for_each_config(backup: &Backup, found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {
+    read_with_progress(backup, |backup| backup.for_each_config(found))
 }
 
 fn verify(file: &Path, json: bool) -> CommandResult {
     let backup = Backup::open(file)?;
-    let counts = read(&backup, Backup::verify)?;
+    let counts = read_with_progress(&backup, Backup::verify)?;
     Ok(summary(json, &backup.manifest, counts))
 }
 
-fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
+fn summary(json: bool, manifest: &Manifest, counts: BackupItemCounts) -> Output {
     if json {
         return Output::json(
             &serde_json::json!({"manifest": manifest, "counts": counts, "hasSecrets": counts.secrets > 0}),
@@ -156,17 +154,17 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
     }
     let mut text = format!(
         "valid backup: created {} UTC, node {} of cluster {}, log index {}, version {}\n{}, {}, {}, {}, {}, {}\n",
-        date_time(manifest.made_ms),
+        format_date_time(manifest.made_ms),
         manifest.node,
         manifest.cluster,
         manifest.index,
         manifest.version,
-        counted(counts.configs, "config"),
-        counted(counts.variants, "gray version"),
-        counted(counts.history, "historical version"),
-        counted(counts.namespaces, "namespace"),
-        counted(counts.instances, "persistent instance"),
-        counted(counts.users, "user"),
+        format_count(counts.configs, "config"),
+        format_count(counts.variants, "gray version"),
+        format_count(counts.history, "historical version"),
+        format_count(counts.namespaces, "namespace"),
+        format_count(counts.instances, "persistent instance"),
+        format_count(counts.users, "user"),
     );
     text.push_str(match (counts.secrets, manifest.with_secrets) {
         (0, _) => NO_SECRETS_WARNING,
@@ -184,7 +182,7 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
 
 fn list(file: &Path, json: bool) -> CommandResult {
     let mut rows = Vec::new();
-    each_config(&Backup::open(file)?, |config| {
+    for_each_config(&Backup::open(file)?, |config| {
         let (entry, key) = (&config.entry, &config.entry.key);
         let names = [
             key.public_namespace(),
@@ -219,20 +217,20 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         ));
     }
     let dir = &settings.storage.dir;
-    let counts = read(&backup, Backup::verify)?;
+    let counts = read_with_progress(&backup, Backup::verify)?;
     if command.dry_run {
         backup.check_target(dir)?;
         return Ok(summary(command.server.json, &backup.manifest, counts));
     }
     let cluster = &settings.cluster;
-    let id = read(&backup, |backup| {
+    let id = read_with_progress(&backup, |backup| {
         backup.restore(dir, cluster.node_id, &cluster.node_address)
     })?;
     let mut report = format!(
         "restored the backup to {} ({} and all other data) as node {} of new cluster {id}. Start the node with the \
          same settings; other nodes must join with empty data directories",
         dir.display(),
-        counted(counts.configs, "config"),
+        format_count(counts.configs, "config"),
         cluster.node_id
     );
     let manifest = &backup.manifest;
@@ -240,7 +238,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         let has_own_secret = settings.access.token_keys.is_some();
         report.push_str(credentials_hint(manifest.with_secrets, has_own_secret));
     }
-    Ok(Output::done(command.server.json, report))
+    Ok(Output::success(command.server.json, report))
 }
 
 /// Returns a hint about what users and applications must do after a backup without secrets is restored.
@@ -269,7 +267,7 @@ async fn restore_configs(
     let id = NamespaceId::from(Some(namespace));
     let mut wanted = Vec::new();
     let mut broken = None;
-    each_config(backup, |config| {
+    for_each_config(backup, |config| {
         let key = &config.entry.key;
         let is_wanted = NamespaceId::from(Some(key.public_namespace())) == id
             && command.group.as_ref().is_none_or(|group| group == key.group())
@@ -301,10 +299,13 @@ async fn restore_configs(
     }
     let target = command.into.as_deref().unwrap_or(namespace);
     let context = Context::open(&command.server, settings)?
-        .in_namespaces(&[target])
+        .check_namespaces(&[target])
         .await?;
     print_error("gray versions, prompts and skills are not restored; only a full restore includes them");
-    let message = format!("from the backup of {} UTC", date_time(backup.manifest.made_ms));
+    let message = format!(
+        "from the backup of {} UTC",
+        format_date_time(backup.manifest.made_ms)
+    );
     let how = PlanOptions {
         message: &message,
         prune: None,

@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use crate::output::{field, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::model::date_time;
+use domain::model::format_date_time;
 
 /// Shows the callers of a service, the services that its instances call, and the configs that they read.
-pub(super) async fn callers(
+pub(super) async fn show_callers(
     mut context: Context,
     (namespace, group, service): client::Key<'_>,
     must_exist: bool,
@@ -20,33 +20,47 @@ pub(super) async fn callers(
         ("serviceName", service),
     ];
     let path = "/v3/console/rnacos/services/neighbours";
-    let found = context.client.own(Method::GET, path, &params).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, path, &params)
+        .await?;
     let mut rows = Vec::new();
-    for caller in items(&found, "callers") {
-        let offered = items(caller, "services").map(|one| field(one, "name"));
+    for caller in array_field(&found, "callers") {
+        let offered = array_field(caller, "services").map(|one| field(one, "name"));
         let names: Vec<_> = offered
             .chain([field(caller, "application")])
             .filter(|name| !name.is_empty())
             .collect();
-        let addresses: Vec<_> = items(caller, "addresses").filter_map(Value::as_str).collect();
+        let addresses: Vec<_> = array_field(caller, "addresses")
+            .filter_map(Value::as_str)
+            .collect();
         let name = names.first().cloned().unwrap_or_else(|| "-".to_owned());
         rows.push([
             "caller".to_owned(),
             name,
-            number(caller, "count"),
+            number_field(caller, "count"),
             addresses.join(" "),
         ]);
     }
-    for one in items(&found, "called") {
-        let healthy = format!("{}/{}", number(one, "healthy"), number(one, "instances"));
-        rows.push(["calls".to_owned(), field(one, "name"), healthy, place(one)]);
+    for one in array_field(&found, "called") {
+        let healthy = format!(
+            "{}/{}",
+            number_field(one, "healthy"),
+            number_field(one, "instances")
+        );
+        rows.push([
+            "calls".to_owned(),
+            field(one, "name"),
+            healthy,
+            namespace_and_group(one),
+        ]);
     }
-    for one in items(&found, "configs") {
+    for one in array_field(&found, "configs") {
         rows.push([
             "reads".to_owned(),
             field(one, "dataId"),
             "-".to_owned(),
-            place(one),
+            namespace_and_group(one),
         ]);
     }
     if rows.is_empty() {
@@ -69,12 +83,12 @@ pub(super) async fn callers(
 }
 
 /// Shows services that have lost their last instance during the last day.
-pub(super) async fn lost(mut context: Context) -> CommandResult {
+pub(super) async fn show_lost_services(mut context: Context) -> CommandResult {
     let found = context
         .client
-        .own(Method::GET, "/v3/console/rnacos/services/lost", &[])
+        .request_extension(Method::GET, "/v3/console/rnacos/services/lost", &[])
         .await?;
-    let time = |one: &Value, name| one.get(name).and_then(Value::as_i64).map(date_time);
+    let time = |one: &Value, name| one.get(name).and_then(Value::as_i64).map(format_date_time);
     let rows: Vec<_> = found
         .as_array()
         .into_iter()
@@ -92,8 +106,8 @@ pub(super) async fn lost(mut context: Context) -> CommandResult {
             [
                 lost,
                 field(one, "name"),
-                number(one, "subscribers"),
-                place(one),
+                number_field(one, "subscribers"),
+                namespace_and_group(one),
                 end,
             ]
         })
@@ -102,11 +116,11 @@ pub(super) async fn lost(mut context: Context) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-fn items<'a>(value: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
+fn array_field<'a>(value: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
     value.get(name).and_then(Value::as_array).into_iter().flatten()
 }
 
-fn number(value: &Value, name: &str) -> String {
+fn number_field(value: &Value, name: &str) -> String {
     value
         .get(name)
         .and_then(Value::as_u64)
@@ -114,6 +128,6 @@ fn number(value: &Value, name: &str) -> String {
         .to_string()
 }
 
-fn place(value: &Value) -> String {
+fn namespace_and_group(value: &Value) -> String {
     format!("{}/{}", field(value, "namespaceId"), field(value, "groupName"))
 }

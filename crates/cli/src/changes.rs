@@ -5,17 +5,17 @@ use http::Method;
 use serde_json::Value;
 
 use crate::arguments::ChangesCommand;
-use crate::output::{counted, field, warn};
+use crate::output::{field, format_count, warn};
 use crate::{CommandResult, Context, Output};
 use client::ClientError;
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::clock;
 use engine::settings::Settings;
 
 /// API path of the audit log, which only administrators may read.
-const AUDIT: &str = "/v3/console/rnacos/audit";
+const AUDIT_API_PATH: &str = "/v3/console/rnacos/audit";
 /// API path of the part of the audit log that the user has permission to read.
-const ACTIVITY: &str = "/v3/console/rnacos/activity";
+const ACTIVITY_API_PATH: &str = "/v3/console/rnacos/activity";
 
 /// Shows who changed what.
 pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> CommandResult {
@@ -23,7 +23,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
     let since_ms = i64::try_from(command.since.as_millis()).unwrap_or(i64::MAX);
     let from_ms = clock::wall_ms().saturating_sub(since_ms).to_string();
     let mut items = Vec::new();
-    let (mut below, mut path) = (String::new(), AUDIT);
+    let (mut below, mut path) = (String::new(), AUDIT_API_PATH);
     loop {
         let params = [
             ("fromMs", from_ms.as_str()),
@@ -32,9 +32,11 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             ("pageSize", "1000"),
             ("below", &below),
         ];
-        let mut page = match context.client.own(Method::GET, path, &params).await {
-            Err(ClientError::NotAllowed(why)) if path == AUDIT && why.contains("authorization failed") => {
-                path = ACTIVITY;
+        let mut page = match context.client.request_extension(Method::GET, path, &params).await {
+            Err(ClientError::NotAllowed(why))
+                if path == AUDIT_API_PATH && why.contains("authorization failed") =>
+            {
+                path = ACTIVITY_API_PATH;
                 warn("you are not an administrator, so only changes within your permissions are shown");
                 continue;
             }
@@ -54,7 +56,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
         items.truncate(command.limit);
         warn(format_args!(
             "showing only the latest {}; increase --limit, or filter with --since, --of or --by",
-            counted(command.limit, "change")
+            format_count(command.limit, "change")
         ));
     }
     let rows: Vec<_> = items
@@ -66,7 +68,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
                 user => user,
             };
             [
-                date_time(at_ms),
+                format_date_time(at_ms),
                 who,
                 field(item, "action"),
                 field(item, "target"),

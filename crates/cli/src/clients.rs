@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::arguments::ClientsCommand;
 use crate::{CommandResult, Context, Output};
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::settings::Settings;
 
 /// Shows the clients that cause the most load across all nodes, or those that are rejected for missing credentials.
@@ -16,14 +16,14 @@ pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> Comman
     } else {
         "/v3/console/rnacos/clients/busiest"
     };
-    let found = context.client.own(Method::GET, path, &[]).await?;
+    let found = context.client.request_extension(Method::GET, path, &[]).await?;
     if context.json {
         return Ok(Output::json(&found));
     }
     let mut shown = if command.refused {
         rejected_clients(&found)
     } else {
-        busiest(&found)
+        busiest_clients(&found)
     };
     let silent = found.get("silent").and_then(Value::as_array);
     for node in silent.into_iter().flatten() {
@@ -33,21 +33,21 @@ pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> Comman
     Ok(shown)
 }
 
-fn busiest(found: &Value) -> Output {
+fn busiest_clients(found: &Value) -> Output {
     let rows: Vec<_> = rows(found, "clients")
         .map(|row| {
             let per_second = row.get("perSecond").and_then(Value::as_f64).unwrap_or_default();
             let cost = row.get("costPerSecond").and_then(Value::as_f64);
             let delayed = match row.get("delayed").and_then(Value::as_u64) {
-                Some(count @ 1..) => format!("{count} by {}", text(row, "delayedBy")),
+                Some(count @ 1..) => format!("{count} by {}", field_or_dash(row, "delayedBy")),
                 _ => "-".to_owned(),
             };
             [
                 format!("{per_second:.1}"),
-                text(row, "address"),
-                text(row, "client"),
-                text(row, "application"),
-                text(row, "mostly"),
+                field_or_dash(row, "address"),
+                field_or_dash(row, "client"),
+                field_or_dash(row, "application"),
+                field_or_dash(row, "mostly"),
                 format!("{:.1}", cost.unwrap_or(per_second)),
                 delayed,
             ]
@@ -71,15 +71,15 @@ fn rejected_clients(found: &Value) -> Output {
             let number = |name| row.get(name).and_then(Value::as_i64).unwrap_or_default();
             let is_refused = row.get("refused").and_then(Value::as_bool).unwrap_or_default();
             [
-                date_time(number("lastMs")),
+                format_date_time(number("lastMs")),
                 (if is_refused { "rejected" } else { "served" }).to_owned(),
                 number("count").to_string(),
-                text(row, "address"),
-                text(row, "client"),
-                text(row, "application"),
-                text(row, "user"),
-                text(row, "request"),
-                text(row, "reason"),
+                field_or_dash(row, "address"),
+                field_or_dash(row, "client"),
+                field_or_dash(row, "application"),
+                field_or_dash(row, "user"),
+                field_or_dash(row, "request"),
+                field_or_dash(row, "reason"),
             ]
         })
         .collect();
@@ -102,7 +102,7 @@ fn rows<'a>(found: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {
 }
 
 /// Returns a string field, or `-` if it is empty, so that scripts can split rows on whitespace.
-fn text(row: &Value, name: &str) -> String {
+fn field_or_dash(row: &Value, name: &str) -> String {
     let text = row.get(name).and_then(Value::as_str).unwrap_or_default();
     if text.is_empty() {
         "-".to_owned()

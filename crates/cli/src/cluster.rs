@@ -9,8 +9,8 @@ mod steps;
 
 use serde::Serialize;
 
-pub use self::report::{MemberView, View};
-use self::rpc::Operator;
+pub use self::report::{ClusterView, MemberView};
+use self::rpc::ClusterAdminClient;
 pub use crate::arguments::cluster::{ClusterAction, ClusterCommand};
 use crate::{CommandResult, Exit, Output};
 use engine::cluster::ClusterToken;
@@ -20,7 +20,7 @@ use engine::settings::Cluster;
 #[derive(Debug)]
 pub enum ClusterOutcome {
     /// Result of `status`.
-    View(Box<View>),
+    View(Box<ClusterView>),
     /// The change was applied. Contains a message for the user.
     Done(String),
 }
@@ -39,7 +39,7 @@ pub enum Failure {
 /// Runs `rnacos cluster …`.
 pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> CommandResult {
     let answer = execute(command, settings).await;
-    let exit = exit(&answer);
+    let exit = outcome_exit_code(&answer);
     let text = match answer {
         answer if command.json => to_json(&answer) + "\n",
         Ok(ClusterOutcome::View(view)) => view.to_string(),
@@ -58,7 +58,7 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
 /// # Errors
 /// See [`Failure`].
 pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterOutcome, Failure> {
-    let operator = operator(command, settings);
+    let operator = create_admin_client(command, settings);
     match &command.action {
         ClusterAction::Status => Ok(ClusterOutcome::View(Box::new(
             report::collect_view(&operator).await?,
@@ -71,8 +71,8 @@ pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<Clu
     }
 }
 
-fn operator(command: &ClusterCommand, settings: &Cluster) -> Operator {
-    let doors = match &command.at {
+fn create_admin_client(command: &ClusterCommand, settings: &Cluster) -> ClusterAdminClient {
+    let servers = match &command.at {
         Some(address) => vec![address.clone()],
         None => [Some(&settings.node_address), settings.join_address.as_ref()]
             .into_iter()
@@ -80,11 +80,11 @@ fn operator(command: &ClusterCommand, settings: &Cluster) -> Operator {
             .cloned()
             .collect(),
     };
-    Operator::new(ClusterToken::for_command(settings), doors)
+    ClusterAdminClient::new(ClusterToken::for_command(settings), servers)
 }
 
 /// Returns the exit code for a result.
-pub fn exit(answer: &Result<ClusterOutcome, Failure>) -> Exit {
+pub fn outcome_exit_code(answer: &Result<ClusterOutcome, Failure>) -> Exit {
     match answer {
         Ok(ClusterOutcome::View(view)) if !view.is_healthy() => Exit::NeedsAttention,
         Ok(_) => Exit::Done,

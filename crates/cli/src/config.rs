@@ -1,11 +1,11 @@
 //! `rnacos config …`
 
+mod compare;
 mod delivery;
 mod directory;
 mod edit;
 pub(crate) mod plan;
 pub(crate) mod proposals;
-mod stages;
 pub(crate) mod text_file;
 mod tree;
 mod undo;
@@ -15,27 +15,31 @@ use std::path::Path;
 
 pub(crate) use self::directory::load;
 use self::edit::edit;
-use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
+use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_messages};
 use self::text_file::read_text;
 use self::write::{ChangeOptions, put_file, remove, rollback};
-use crate::ai::promotion::{Promotion, content_for};
+use crate::ai::promotion::{Promotion, adapt_content_to_target};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::Server;
 use crate::hints::missing_config_message;
-use crate::output::{table_of, warn};
+use crate::output::{format_table, warn};
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, ReleaseOptions};
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::settings::Settings;
 use engine::terminal::print_error;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let namespaces = command.namespaces();
-    let open = async |server: &Server| Context::open(server, settings)?.in_namespaces(&namespaces).await;
+    let open = async |server: &Server| {
+        Context::open(server, settings)?
+            .check_namespaces(&namespaces)
+            .await
+    };
     let read = async |server: &Server| {
         Context::read_only(server, settings)?
-            .in_namespaces(&namespaces)
+            .check_namespaces(&namespaces)
             .await
     };
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
@@ -134,7 +138,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             name,
             all,
             server,
-        } => stages::list(read(server).await?, namespaces, name, *all).await,
+        } => compare::list(read(server).await?, namespaces, name, *all).await,
         ConfigCommand::History {
             name,
             version,
@@ -199,7 +203,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         // A config that was deleted after the listing is skipped.
         if let Some(config) = context.client.config((from, &one.group, &one.data_id)).await? {
             let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
-            let content = content_for(&mut context, from, copy, config.content).await?;
+            let content = adapt_content_to_target(&mut context, from, copy, config.content).await?;
             wanted.push(DesiredConfig {
                 group: one.group.to_string(),
                 data_id: one.data_id.into(),
@@ -225,7 +229,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         client: context.client.clone(),
         ..context
     };
-    let output = publish_with_notes(context, &command.to, wanted, how, &ai.describe()).await?;
+    let output = publish_with_messages(context, &command.to, wanted, how, &ai.describe()).await?;
     if has_more {
         if !namespace_exists(&mut second, &command.to).await? {
             second.client.add_namespace(&command.to, &command.to, "").await?;
@@ -243,13 +247,13 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
 }
 
 async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with: &str) -> CommandResult {
-    let there = find(&mut context, name).await?.content;
+    let there = get_existing_config(&mut context, name).await?.content;
     let other = match file {
         Some(file) => read_text(file)?.text,
         None => {
             let mut name = name.clone();
             with.clone_into(&mut name.place.namespace);
-            find(&mut context, &name).await?.content
+            get_existing_config(&mut context, &name).await?.content
         }
     };
     let diff = unified_diff(&there, &other);
@@ -257,7 +261,7 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
         true => Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff})),
         false => Output::text(diff),
     };
-    Ok(output.not_done_if(there != other))
+    Ok(output.with_failure_exit_code(there != other))
 }
 
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
@@ -265,7 +269,7 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
     let head = ["GROUP", "DATA ID", "TYPE", "MD5"];
     let output = match context.json {
         true => Output::json(&found),
-        false => Output::text(table_of(head, &found, |it| {
+        false => Output::text(format_table(head, &found, |it| {
             [&it.group, &it.data_id, &it.kind, it.md5()]
         })),
     };
@@ -274,7 +278,7 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
     } else {
         "matching "
     };
-    Ok(output.with_note(
+    Ok(output.with_stderr_message(
         found
             .is_empty()
             .then(|| format!("no {matching}configs found in namespace {namespace}")),
@@ -290,7 +294,7 @@ pub(super) fn full_name(name: &ConfigName) -> String {
     format!("{namespace}/{group}/{data_id}")
 }
 
-async fn find(context: &mut Context, name: &ConfigName) -> Result<Config, Failure> {
+async fn get_existing_config(context: &mut Context, name: &ConfigName) -> Result<Config, Failure> {
     match context.client.config(key(name)).await? {
         Some(config) => Ok(config),
         None => Err(Failure::NotDone(
@@ -300,7 +304,7 @@ async fn find(context: &mut Context, name: &ConfigName) -> Result<Config, Failur
 }
 
 async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
-    let config = find(&mut context, name).await?;
+    let config = get_existing_config(&mut context, name).await?;
     if context.json {
         return Ok(Output::json(&config));
     }
@@ -338,8 +342,8 @@ async fn search(mut context: Context, text: &str, namespace: &str) -> CommandRes
         .collect();
     let output = Output::table(context.json, &items, ["CONFIG", "LINE", "TEXT"], &rows);
     Ok(output
-        .with_note(items.is_empty().then(|| format!("no config contains {text:?}")))
-        .not_done_if(items.is_empty()))
+        .with_stderr_message(items.is_empty().then(|| format!("no config contains {text:?}")))
+        .with_failure_exit_code(items.is_empty()))
 }
 
 async fn history(
@@ -366,7 +370,10 @@ async fn history(
     let rows: Vec<_> = versions
         .iter()
         .map(|version| {
-            let at = version.at.parse().map_or_else(|_| version.at.clone(), date_time);
+            let at = version
+                .at
+                .parse()
+                .map_or_else(|_| version.at.clone(), format_date_time);
             let operation = match version.operation.as_str() {
                 "I" => "insert",
                 "U" => "update",

@@ -28,15 +28,19 @@ impl Context {
     /// Creates the context for a command that may write. Its reads are never stale, so it cannot wrongly conclude that
     /// there is nothing to do.
     pub(crate) fn open(server: &Server, settings: &Settings) -> Result<Context, Failure> {
-        Context::with_reads(server, settings, ReadConsistency::Linearizable)
+        Context::with_read_consistency(server, settings, ReadConsistency::Linearizable)
     }
 
     /// Creates the context for a read-only command. It also works without a leader, with a warning.
     pub(crate) fn read_only(server: &Server, settings: &Settings) -> Result<Context, Failure> {
-        Context::with_reads(server, settings, ReadConsistency::PreferLinearizable)
+        Context::with_read_consistency(server, settings, ReadConsistency::PreferLinearizable)
     }
 
-    fn with_reads(server: &Server, settings: &Settings, reads: ReadConsistency) -> Result<Context, Failure> {
+    fn with_read_consistency(
+        server: &Server,
+        settings: &Settings,
+        reads: ReadConsistency,
+    ) -> Result<Context, Failure> {
         // RNACOS_URL in the environment may be left over from working with another server.
         let has_url_flag = server.url.is_some() && server.url != profile::url_variable();
         let known = server
@@ -46,7 +50,7 @@ impl Context {
             .transpose()
             .map_err(Failure::NotDone)?
             .unwrap_or_default();
-        let login = login(server, &known)?;
+        let login = resolve_credentials(server, &known)?;
         let url = flag_or_profile(&server.url, known.get("RNACOS_URL"));
         if known
             .get("RNACOS_URL")
@@ -63,7 +67,10 @@ impl Context {
         };
         let own = || {
             let host = connect_address(settings.network.host).to_string();
-            format!("http://{}", address::join(&host, settings.network.http_port))
+            format!(
+                "http://{}",
+                address::join_host_port(&host, settings.network.http_port)
+            )
         };
         let url = url.unwrap_or_else(own);
         let file = |given: &Option<PathBuf>, name: &str| {
@@ -77,9 +84,9 @@ impl Context {
         };
         let transport = Transport::new(&url, login, &files)?
             .with_grpc_port(grpc_port)
-            .with_reads(reads);
+            .with_read_consistency(reads);
         Ok(Context {
-            client: Client::new(transport.with_warnings(|warning| warn(warning))),
+            client: Client::new(transport.with_warning_handler(|warning| warn(warning))),
             json: server.json,
             offers_undo: true,
             forces_namespace: server.force_namespace,
@@ -88,7 +95,7 @@ impl Context {
     }
 
     /// Checks the namespaces of a command; see [`crate::hints::check_namespace`].
-    pub(crate) async fn in_namespaces(mut self, ids: &[&str]) -> Result<Context, Failure> {
+    pub(crate) async fn check_namespaces(mut self, ids: &[&str]) -> Result<Context, Failure> {
         for id in ids.iter().filter(|_| !self.forces_namespace) {
             crate::hints::check_namespace(&mut self.client, id).await?;
         }
@@ -115,11 +122,11 @@ impl Context {
 /// The value of a flag or variable, or else that of the profile.
 fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
     // In a container environment, the value may be wrapped in quotes.
-    let plain = |given: &String| settings::unquoted(given).unwrap_or_else(|| given.clone());
+    let plain = |given: &String| settings::strip_quotes(given).unwrap_or_else(|| given.clone());
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
 }
 
-fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
+fn resolve_credentials(server: &Server, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (

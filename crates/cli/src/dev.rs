@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use crate::arguments::HealthCommand;
 use crate::arguments::dev::DevCommand;
 use crate::arguments::server::Server;
-use crate::selection::Selection;
+use crate::selection::ServerSelection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
@@ -41,10 +41,10 @@ const PERSISTENT_SETTINGS: [&str; 5] = [
 ];
 
 /// HTTP ports for `--free-ports`. They and their gRPC ports are below the ephemeral port range.
-const PORTS: std::ops::Range<u16> = 11_000..19_000;
+const FREE_PORT_RANGE: std::ops::Range<u16> = 11_000..19_000;
 
 /// Number of random ports that are tried.
-const ATTEMPTS_MAX: usize = 100;
+const PORT_ATTEMPTS_MAX: usize = 100;
 
 /// Timeout for the started server to accept writes, in seconds.
 const READY_TIMEOUT_S: u64 = 60;
@@ -90,18 +90,18 @@ pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Resul
 
 /// One run of `rnacos dev`.
 #[derive(Debug)]
-pub struct Dev {
+pub struct DevServer {
     command: DevCommand,
     flags: Flags,
     /// The data directory. It is newly created with a random name, and nothing else is ever deleted.
     folder: TempDir,
 }
 
-impl Dev {
-    pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<Dev, String> {
+impl DevServer {
+    pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<DevServer, String> {
         let folder = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
         let folder = folder.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
-        Ok(Dev {
+        Ok(DevServer {
             command,
             flags,
             folder,
@@ -127,7 +127,7 @@ impl Dev {
             };
             let why = with_causes(error.as_ref());
             match (is_port_unavailable(error.as_ref()), self.command.free_ports) {
-                (true, true) if attempts < ATTEMPTS_MAX => {}
+                (true, true) if attempts < PORT_ATTEMPTS_MAX => {}
                 (true, false) => {
                     return Err(format!(
                         "{why}. `rnacos dev` ignores environment variables; use --http-port or --free-ports"
@@ -144,11 +144,11 @@ impl Dev {
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
         let mut given: Vec<_> = flags.collect();
-        let port = rand::rng().random_range(PORTS).to_string();
+        let port = rand::rng().random_range(FREE_PORT_RANGE).to_string();
         if self.command.free_ports {
             given.push(("RNACOS_HTTP_PORT", &port));
         }
-        let mut settings = Settings::with(&given).map_err(|mistakes| mistakes.to_string())?;
+        let mut settings = Settings::with(&given).map_err(|errors| errors.to_string())?;
         settings.storage.dir = self.folder.path().join("data");
         Ok(settings)
     }
@@ -157,9 +157,13 @@ impl Dev {
     ///
     /// # Errors
     /// A config cannot be published, or the address cannot be printed.
-    pub async fn announce(&self, mut settings: Settings, http: SocketAddr) -> Result<(), String> {
+    pub async fn load_and_print_address(
+        &self,
+        mut settings: Settings,
+        http: SocketAddr,
+    ) -> Result<(), String> {
         settings.network.http_port = http.port();
-        let loaded = Box::pin(self.load(&settings)).await;
+        let loaded = Box::pin(self.load_configs(&settings)).await;
         loaded.map_err(|failure| failure.to_string())?;
         let line = if self.command.json {
             format!("{}\n", serde_json::json!({"serverAddr": http.to_string()}))
@@ -172,13 +176,13 @@ impl Dev {
         printed.map_err(|error| format!("failed to write output: {error}"))
     }
 
-    async fn load(&self, settings: &Settings) -> Result<(), Failure> {
+    async fn load_configs(&self, settings: &Settings) -> Result<(), Failure> {
         let ready = HealthCommand {
             ready: false,
             wait: READY_TIMEOUT_S,
             server: Server::default(),
         };
-        health::run(&ready, settings, &Selection::default()).await?;
+        health::run(&ready, settings, &ServerSelection::default()).await?;
         for load in &self.command.load {
             let context = Context::open(&ready.server, settings)?;
             config::load(context, &load.folder, &load.namespace).await?;
@@ -205,14 +209,14 @@ impl Dev {
     ///
     /// # Errors
     /// The directory could not be deleted.
-    pub fn delete(self) -> Result<(), String> {
-        let (folder, until) = (self.folder.keep(), clock::now() + DELETE_TIMEOUT);
+    pub fn delete_data_dir(self) -> Result<(), String> {
+        let (dir, until) = (self.folder.keep(), clock::now() + DELETE_TIMEOUT);
         loop {
-            match std::fs::remove_dir_all(&folder) {
+            match std::fs::remove_dir_all(&dir) {
                 Ok(()) => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
                 Err(error) if clock::now() >= until => {
-                    return Err(format!("failed to delete {}: {error}", folder.display()));
+                    return Err(format!("failed to delete {}: {error}", dir.display()));
                 }
                 Err(_) => std::thread::sleep(DELETE_TIMEOUT / 100),
             }
@@ -249,8 +253,8 @@ impl ShutdownTriggers {
     pub async fn next(&mut self, is_starting: bool) -> Result<(), String> {
         tokio::select! {
             () = self.signals.next() => Ok(()),
-            Some(()) = optional(self.hangups.as_mut().map(HangupSignal::next)) => Ok(()),
-            Some(_) = optional(self.input.as_mut()) => match is_starting {
+            Some(()) = await_optional(self.hangups.as_mut().map(HangupSignal::next)) => Ok(()),
+            Some(_) = await_optional(self.input.as_mut()) => match is_starting {
                 true => Err("with --json, the server exits when stdin is closed; connect stdin to a pipe and keep it open".to_owned()),
                 false => Ok(()),
             },
@@ -258,7 +262,7 @@ impl ShutdownTriggers {
     }
 }
 
-async fn optional<F: Future>(future: Option<F>) -> Option<F::Output> {
+async fn await_optional<F: Future>(future: Option<F>) -> Option<F::Output> {
     Some(future?.await)
 }
 

@@ -21,7 +21,7 @@ pub enum Exit {
     NeedsAttention = 4,
 }
 
-const MEANINGS: &[(Exit, &str)] = &[
+const EXIT_CODE_DESCRIPTIONS: &[(Exit, &str)] = &[
     (Exit::Done, "success"),
     (
         Exit::NotDone,
@@ -42,7 +42,7 @@ const MEANINGS: &[(Exit, &str)] = &[
 /// The exit codes as a table in Markdown, for docs/reference/commands.md.
 pub fn exit_codes_markdown() -> String {
     let mut text = String::from("| Exit code | Meaning |\n|---|---|\n");
-    for (exit, meaning) in MEANINGS {
+    for (exit, meaning) in EXIT_CODE_DESCRIPTIONS {
         text.push_str(&format!("| {} | {meaning} |\n", *exit as u8));
     }
     text

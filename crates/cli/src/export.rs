@@ -18,13 +18,13 @@ use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::target::Target;
 use crate::arguments::import::{ExportCommand, MigrationOptions, Policy, Remote};
 use crate::import::report::output;
-use crate::import::sources::{login, route};
-use crate::import::{config_md5s, finish_report, ignore_stopped};
+use crate::import::sources::{remote_credentials, remote_route};
+use crate::import::{config_md5s, finish_report, ignore_closed_channel};
 use crate::progress::{Progress, Unit};
 use crate::sync_base::ExportBase;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, ClientError, StreamedResponse, Transport, is_cipher};
-use domain::kinds::{Copier, CopyPolicy, StorageLocation, StoredKind};
+use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
+use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
@@ -44,20 +44,20 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             server,
         } => {
             let mut context = Context::read_only(&server, settings)?
-                .in_namespaces(&[&namespace])
+                .check_namespaces(&[&namespace])
                 .await?;
-            crate::namespace::must_exist(&mut context, &namespace).await?;
+            crate::namespace::require_namespace(&mut context, &namespace).await?;
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
             let streamed = context
                 .client
                 .stream("/v3/admin/cs/config/export", &params)
                 .await?;
-            save(streamed, &file).await?;
+            save_download(streamed, &file).await?;
             let mut sentence = format!(
                 "exported the configs of namespace {namespace} to {}",
                 file.display()
             );
-            for left in not_in_zip(&mut context.client, &namespace).await? {
+            for left in items_excluded_from_zip(&mut context.client, &namespace).await? {
                 sentence.push_str(&format!("\n- {left}"));
             }
             if ["/dev/stdout", "/dev/fd/1"]
@@ -67,7 +67,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 print_error(sentence);
                 return Ok(Output::default());
             }
-            Ok(Output::done(server.json, sentence))
+            Ok(Output::success(server.json, sentence))
         }
         ExportCommand::Nacos { remote, prune, how } => {
             export_to_registry(&remote, &how, Kind::Nacos, prune, settings).await
@@ -89,7 +89,7 @@ fn is_address(at: &str) -> bool {
 }
 
 /// Saves a download. An existing file is replaced only when the new one is complete.
-async fn save(mut streamed: StreamedResponse, file: &Path) -> Result<(), Failure> {
+async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<(), Failure> {
     let is_plain = file.symlink_metadata().is_ok_and(|about| about.is_file());
     let beside = file
         .parent()
@@ -115,17 +115,17 @@ async fn save(mut streamed: StreamedResponse, file: &Path) -> Result<(), Failure
 }
 
 /// Lists the contents of a namespace other than configs, which a zip file does not include.
-async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<SkippedItem>, Failure> {
+async fn items_excluded_from_zip(client: &mut Client, namespace: &str) -> Result<Vec<SkippedItem>, Failure> {
     let is_lost = |kind: &StoredKind| {
         let is_config =
             *kind == StoredKind::Config || matches!(kind.storage_location(), StorageLocation::Groups(_));
-        kind.is_namespaced() && !is_config && kind.copy_policy(Copier::Export) == CopyPolicy::Copied
+        kind.is_namespaced() && !is_config && kind.copy_policy(CopyOperation::Export) == CopyPolicy::Copied
     };
     let lost = StoredKind::ALL.iter().copied().filter(is_lost);
     let lost: Vec<_> = lost
         .map(|kind| (kind, "a zip file can contain only configs"))
         .collect();
-    Ok(skipped::of_namespace(client, namespace, Copier::Export, &lost).await?)
+    Ok(skipped::skipped_namespace_data(client, namespace, CopyOperation::Export, &lost).await?)
 }
 
 async fn export_to_registry(
@@ -139,8 +139,8 @@ async fn export_to_registry(
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
     let mut client = Client::new(
-        Transport::with_route(route(remote)?, login(remote)?)?
-            .with_reads(client::ReadConsistency::Linearizable),
+        Transport::with_route(remote_route(remote)?, remote_credentials(remote)?)?
+            .with_read_consistency(client::ReadConsistency::Linearizable),
     );
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
     if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
@@ -154,23 +154,27 @@ async fn export_to_registry(
         let planned = copy_items(&mut context.client, &mut target, how, prunes, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
-            return Ok(output(&planned, context.json, true).not_done_if(is_no));
+            return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
     let mut report = copy_items(&mut context.client, &mut target, how, prunes, how.dry_run).await?;
     if !how.dry_run {
         target.base.store(&mut context.client).await;
-        compare(&mut target.client, &mut report).await?;
+        compare_configs(&mut target.client, &mut report).await?;
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).not_done_if(is_incomplete))
+    Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
 /// Compares the configs of a report with those of the other registry.
-async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
+async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut there = config_md5s(client, report).await?;
     // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.
-    for (name, md5) in report.md5s.iter().filter(|(name, _)| is_cipher(&name.name)) {
+    for (name, md5) in report
+        .md5s
+        .iter()
+        .filter(|(name, _)| is_cipher_data_id(&name.name))
+    {
         match client.config(name.key()).await {
             Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
             Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
@@ -194,7 +198,7 @@ async fn copy_items(
     let reading = async {
         let read = live_server::read(own, Kind::Nacos, &wanted, &sender).await;
         drop(sender);
-        ignore_stopped(read)
+        ignore_closed_channel(read)
     };
     let mut ours = LocalItems::default();
     let taking = write_items(receiver, target, &mut ours, how, dry_run);
@@ -259,7 +263,7 @@ async fn write_items(
         }
         progress.step();
     }
-    target.settle(&mut report).await?;
+    target.report_delayed_results(&mut report).await?;
     Ok(report)
 }
 

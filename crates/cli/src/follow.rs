@@ -6,14 +6,14 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::arguments::follow::{FollowCommand, Remote};
-use crate::output::{one_line, warn};
+use crate::output::{sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::address_to_store;
 use engine::settings::Settings;
 use engine::terminal::{print, print_error};
 
 /// The API route for all `follow` subcommands.
-const ROUTE: &str = "/v3/console/rnacos/follow";
+const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";
 
 pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> CommandResult {
     match command {
@@ -34,7 +34,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 ("ignoreBase", if *ignore_base { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
-            begin(&mut context, remote, &more).await
+            start_sync(&mut context, remote, &more).await
         }
         FollowCommand::Rnacos {
             remote,
@@ -43,7 +43,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         } => {
             let mut context = Context::open(server, settings)?;
             let more = [("namespaces", namespaces.as_str()), ("readOnly", "true")];
-            begin(&mut context, remote, &more).await
+            start_sync(&mut context, remote, &more).await
         }
         FollowCommand::Status { dismiss, server } => {
             let mut context = Context::read_only(server, settings)?;
@@ -51,18 +51,21 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 context.confirm_write("dismiss the conflicts")?;
                 send_action(&mut context, "dismiss").await?;
             }
-            let status = context.client.own(Method::GET, ROUTE, &[]).await?;
+            let status = context
+                .client
+                .request_extension(Method::GET, SYNC_API_PATH, &[])
+                .await?;
             if context.json {
                 return Ok(Output::json(&status));
             }
             let is_nothing = status.is_null();
-            Ok(Output::text(status_text(&status)).not_done_if(is_nothing))
+            Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
         }
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write("pause sync")?;
             send_action(&mut context, "pause").await?;
-            Ok(Output::done(
+            Ok(Output::success(
                 context.json,
                 "sync paused: it stops within a second, and data that is already synced is kept",
             ))
@@ -74,17 +77,17 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 send_action(&mut context, "confirm").await?;
             }
             send_action(&mut context, "resume").await?;
-            Ok(Output::done(context.json, "sync resumed"))
+            Ok(Output::success(context.json, "sync resumed"))
         }
         FollowCommand::Finish { force, server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write("finish sync and remove the synced instances")?;
-            finish(&mut context, *force).await
+            finish_sync(&mut context, *force).await
         }
     }
 }
 
-async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
+async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
     let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
@@ -97,7 +100,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     let params = [&login[..], more].concat();
     let plan = match context
         .client
-        .own(Method::POST, &format!("{ROUTE}/plan"), &params)
+        .request_extension(Method::POST, &format!("{SYNC_API_PATH}/plan"), &params)
         .await
     {
         Err(error) if error.is_unsupported() && !remote.dry_run => {
@@ -114,7 +117,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
         .flatten()
         .filter_map(Value::as_str)
         .for_each(warn);
-    let listed = preview::text(&plan, &registry, more.contains(&("readOnly", "true")));
+    let listed = preview::format_sync_plan(&plan, &registry, more.contains(&("readOnly", "true")));
     let document = |sentence: &str| {
         Output::json(&json!({"done": true, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
     };
@@ -130,25 +133,28 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
         false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
     }
     context.confirm_write(&format!("start sync with {registry}"))?;
-    context.client.own(Method::POST, ROUTE, &params).await?;
+    context
+        .client
+        .request_extension(Method::POST, SYNC_API_PATH, &params)
+        .await?;
     let sentence = format!("started sync with {registry}; check the progress with `rnacos follow status`");
     Ok(match context.json {
         true => document(&sentence),
-        false => Output::done(false, sentence),
+        false => Output::success(false, sentence),
     })
 }
 
 /// Ends the sync, or lists the clients that still use the other registry.
-async fn finish(context: &mut Context, force: bool) -> CommandResult {
+async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     let force = if force { "true" } else { "false" };
     let done = context
         .client
-        .own(Method::DELETE, ROUTE, &[("force", force)])
+        .request_extension(Method::DELETE, SYNC_API_PATH, &[("force", force)])
         .await?;
     let remaining = done.get("remaining").and_then(Value::as_array);
     let remaining = remaining.map(Vec::as_slice).unwrap_or_default();
     if remaining.is_empty() {
-        return Ok(Output::done(
+        return Ok(Output::success(
             context.json,
             "finishing sync: the synced instances are being removed",
         ));
@@ -156,27 +162,30 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
     print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining
         .iter()
-        .map(|user| ["service", "kind", "who"].map(|name| text(user, name)))
+        .map(|user| ["service", "kind", "who"].map(|name| field_to_string(user, name)))
         .collect();
-    let head = match remaining.iter().all(|user| text(user, "kind") == "difference") {
+    let head = match remaining
+        .iter()
+        .all(|user| field_to_string(user, "kind") == "difference")
+    {
         true => ["NOT EQUAL", "AS", "REASON"],
         false => ["STILL USED THERE", "AS", "BY"],
     };
-    Ok(Output::table(context.json, &remaining, head, &rows).not_done_if(true))
+    Ok(Output::table(context.json, &remaining, head, &rows).with_failure_exit_code(true))
 }
 
 async fn send_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
     context
         .client
-        .own(Method::PUT, ROUTE, &[("action", action)])
+        .request_extension(Method::PUT, SYNC_API_PATH, &[("action", action)])
         .await?;
     Ok(())
 }
 
-fn text(value: &Value, name: &str) -> String {
+fn field_to_string(value: &Value, name: &str) -> String {
     match value.get(name) {
         None | Some(Value::Null) => String::new(),
-        Some(Value::String(text)) => one_line(text),
+        Some(Value::String(text)) => sanitize_line(text),
         Some(other) => other.to_string(),
     }
 }
@@ -192,15 +201,15 @@ fn status_text(status: &Value) -> String {
         None => "never".to_owned(),
     };
     let mut lines = vec![
-        ("registry", text(status, "url")),
-        ("state", text(status, "phase")),
+        ("registry", field_to_string(status, "url")),
+        ("state", field_to_string(status, "phase")),
         ("last comparison", compared),
         ("configs in sync", number("/configs").to_string()),
     ];
     if status.get("isReadOnly").and_then(Value::as_bool) == Some(true) {
         let namespaces = status.get("namespaces").and_then(Value::as_array);
         let namespaces = namespaces.into_iter().flatten().filter_map(Value::as_str);
-        let namespaces: Vec<_> = namespaces.map(one_line).collect();
+        let namespaces: Vec<_> = namespaces.map(sanitize_line).collect();
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
         lines.push(("instances copied from remote", number("/copiesHere").to_string()));
         lines.extend(problems(status));
@@ -248,7 +257,7 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
         let what = format!("{unconfirmed}; confirm with `rnacos follow resume --remove`");
         lines.push(("deletions awaiting confirmation", what));
     }
-    let error = text(status, "error");
+    let error = field_to_string(status, "error");
     if !error.is_empty() {
         let is_passing = status.get("needsOperator").and_then(Value::as_bool) != Some(true);
         let what = if is_passing {
@@ -270,7 +279,7 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
              the remote data";
         lines.push(("paused because", why.to_owned()));
     }
-    let other = text(status, "displacedBy");
+    let other = field_to_string(status, "displacedBy");
     if !other.is_empty() {
         lines.push((
             "paused because",
@@ -296,7 +305,7 @@ fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
     };
     let differences = list("differences");
     for difference in &differences {
-        lines.push(("differs", one_line(difference.as_str().unwrap_or_default())));
+        lines.push(("differs", sanitize_line(difference.as_str().unwrap_or_default())));
     }
     let more = status["differenceCount"]
         .as_u64()
@@ -306,10 +315,16 @@ fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
         lines.push(("differs", format!("{more} more")));
     }
     for failure in list("failures") {
-        lines.push(("failed to copy", one_line(failure.as_str().unwrap_or_default())));
+        lines.push((
+            "failed to copy",
+            sanitize_line(failure.as_str().unwrap_or_default()),
+        ));
     }
     for left in list("leftOut") {
-        lines.push(("excluded from sync", one_line(left.as_str().unwrap_or_default())));
+        lines.push((
+            "excluded from sync",
+            sanitize_line(left.as_str().unwrap_or_default()),
+        ));
     }
     // Without a sync base (the state at the last sync), it is only known that the two registries differed when the sync
     // started.
@@ -320,11 +335,14 @@ fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
     for instance in list("instanceConflicts") {
         lines.push((
             conflict,
-            format!("instance {}", one_line(instance.as_str().unwrap_or_default())),
+            format!(
+                "instance {}",
+                sanitize_line(instance.as_str().unwrap_or_default())
+            ),
         ));
     }
     for lost in list("lost") {
-        let parts = ["namespaceId", "groupName", "dataId"].map(|name| text(&lost, name));
+        let parts = ["namespaceId", "groupName", "dataId"].map(|name| field_to_string(&lost, name));
         lines.push((conflict, parts.join("/")));
     }
     lines

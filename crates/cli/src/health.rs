@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::arguments::HealthCommand;
-use crate::selection::Selection;
+use crate::selection::ServerSelection;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;
@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(super) async fn run(
     command: &HealthCommand,
     settings: &Settings,
-    selection: &Selection,
+    selection: &ServerSelection,
 ) -> CommandResult {
     let until = clock::now() + Duration::from_secs(command.wait);
     loop {
@@ -35,7 +35,7 @@ pub(super) async fn run(
                     (false, true) => "well",
                     (false, false) => "healthy",
                 };
-                return Ok(Output::done(command.server.json, state));
+                return Ok(Output::success(command.server.json, state));
             }
             Err(error) if clock::now() >= until => return Err(error),
             Err(_) => tokio::time::sleep(POLL_INTERVAL).await,

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::Failure;
 use crate::output::warn;
 use client::{Client, ClientError, Key};
-use domain::model::{UnknownNamespace, nearest};
+use domain::model::{UnknownNamespace, nearest_name};
 
 /// Maximum number of groups listed in a hint.
 const GROUPS_MAX: usize = 5;
@@ -91,7 +91,7 @@ pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group
     let is_small = client
         .config_count(namespace)
         .await
-        .is_ok_and(|count| count <= LISTED_MAX);
+        .is_ok_and(|count| count <= LISTED_CONFIGS_MAX);
     let listed = client
         .configs(namespace, "", if is_small { "" } else { data_id })
         .await;
@@ -104,7 +104,7 @@ pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group
 }
 
 /// Maximum number of configs in a namespace for which all are listed to find a similar group.
-const LISTED_MAX: u64 = 2_000;
+const LISTED_CONFIGS_MAX: u64 = 2_000;
 
 /// Warns if an instance is about to be registered in a new group, and another group is probably meant.
 pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): Key<'_>) {
@@ -129,8 +129,8 @@ pub(crate) fn warn_of_new_group<'a>(
     let with_name = existing
         .filter(|(_, other)| *other == name)
         .map(|(group, _)| group);
-    let similar = nearest(group, groups, (group.chars().count() / 4).min(2));
-    if let Some(meant) = similar.or_else(|| nearest(group, with_name, usize::MAX)) {
+    let similar = nearest_name(group, groups, (group.chars().count() / 4).min(2));
+    if let Some(meant) = similar.or_else(|| nearest_name(group, with_name, usize::MAX)) {
         warn(format_args!("group {group} is new; did you mean {meant}?"));
     }
 }

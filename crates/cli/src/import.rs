@@ -12,7 +12,7 @@ use serde::Deserialize;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::output;
-use self::sources::Origin;
+use self::sources::ImportOrigin;
 use crate::arguments::import::{ImportCommand, MigrationOptions, Policy};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
@@ -27,17 +27,17 @@ use migration::source::SourceError;
 use migration::sync_base;
 
 /// The server's import route.
-const ROUTE: &str = "/v3/console/rnacos/import";
+const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";
 /// Number of items that are read ahead from the source.
 const READ_AHEAD_ITEMS: usize = 64;
 /// Number of attempts for a request. A new leader is elected within two seconds.
-const ATTEMPTS: u32 = 5;
+const REQUEST_ATTEMPTS_MAX: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
     let (origin, how, wanted) = source_and_options(command)?;
     let mut context = Context::open(&how.server, settings)?;
-    if let Origin::Zip { namespace, .. } = &origin {
-        context = context.in_namespaces(&[namespace]).await?;
+    if let ImportOrigin::Zip { namespace, .. } = &origin {
+        context = context.check_namespaces(&[namespace]).await?;
     }
     if !context.forces_namespace {
         origin.check_namespaces(&wanted).await?;
@@ -50,7 +50,7 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         message: format!("from {origin}"),
         // A zip file is often an export for another environment, so its configs are not recorded as the sync base (the
         // last synced state) of a registry.
-        source: if matches!(origin, Origin::Zip { .. }) {
+        source: if matches!(origin, ImportOrigin::Zip { .. }) {
             String::new()
         } else {
             origin.to_string()
@@ -61,39 +61,41 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         met: Vec::new(),
     };
     if how.policy == Policy::Abort {
-        let planned = import.pass(&origin, &how, true).await?;
+        let planned = import.run_pass(&origin, &how, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
-            return Ok(output(&planned, context.json, true).not_done_if(is_no));
+            return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
     let mut report = match how.dry_run || import.source.is_empty() {
-        true => import.pass(&origin, &how, how.dry_run).await?,
-        false => import.pass_with_base(&origin, &how).await?,
+        true => import.run_pass(&origin, &how, how.dry_run).await?,
+        false => import.run_pass_with_sync_base(&origin, &how).await?,
     };
-    let is_whole = matches!(origin, Origin::Running(..)) && report.broken_off.is_none();
+    let is_whole = matches!(origin, ImportOrigin::Running(..)) && report.broken_off.is_none();
     if is_whole || !how.dry_run {
         let here = config_md5s(&mut import.client, &report).await?;
         if !how.dry_run {
             report.compare(|name| here.get(name));
         }
         if is_whole {
-            report.add_surplus_configs(here.into_keys());
+            report.add_target_only_configs(here.into_keys());
         }
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).not_done_if(is_incomplete))
+    Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
 /// Extracts the source, the options and the item filter from the command.
-fn source_and_options(command: ImportCommand) -> Result<(Origin, MigrationOptions, ImportFilter), Failure> {
+fn source_and_options(
+    command: ImportCommand,
+) -> Result<(ImportOrigin, MigrationOptions, ImportFilter), Failure> {
     let (origin, how, namespaces, decrypts) = match command {
         ImportCommand::Nacos {
             remote,
             namespaces,
             decrypt,
             how,
-        } => (Origin::nacos(&remote)?, how, namespaces, decrypt),
+        } => (ImportOrigin::nacos(&remote)?, how, namespaces, decrypt),
         ImportCommand::Mysql {
             database,
             remote_user,
@@ -101,21 +103,21 @@ fn source_and_options(command: ImportCommand) -> Result<(Origin, MigrationOption
             timezone,
             how,
         } => (
-            Origin::mysql(database, remote_user, remote_password, timezone.as_deref())?,
+            ImportOrigin::mysql(database, remote_user, remote_password, timezone.as_deref())?,
             how,
             Vec::new(),
             false,
         ),
-        ImportCommand::RNacos { remote, how } => (Origin::r_nacos(&remote)?, how, Vec::new(), false),
+        ImportCommand::RNacos { remote, how } => (ImportOrigin::r_nacos(&remote)?, how, Vec::new(), false),
         ImportCommand::Zip {
             file,
             namespace,
             decrypt,
             how,
-        } => (Origin::Zip { file, namespace }, how, Vec::new(), decrypt),
+        } => (ImportOrigin::Zip { file, namespace }, how, Vec::new(), decrypt),
     };
     let wanted = ImportFilter::new(namespaces.iter().map(String::as_str), how.without_users);
-    Ok((origin, how, wanted.decrypted(decrypts)))
+    Ok((origin, how, wanted.with_decryption(decrypts)))
 }
 
 struct Import {
@@ -132,7 +134,7 @@ struct Import {
 }
 
 #[derive(Deserialize)]
-struct Results {
+struct ImportBatchResponse {
     results: Vec<ItemImportResult>,
     /// A newer server may name topics that this program does not know.
     #[serde(default)]
@@ -143,19 +145,23 @@ struct Results {
 
 impl Import {
     /// Imports from a registry, and adopts any sync base that was stored under its other addresses.
-    async fn pass_with_base(&mut self, origin: &Origin, how: &MigrationOptions) -> Result<Report, Failure> {
+    async fn run_pass_with_sync_base(
+        &mut self,
+        origin: &ImportOrigin,
+        how: &MigrationOptions,
+    ) -> Result<Report, Failure> {
         let before = crate::sync_base::read(&mut self.client)
             .await?
             .unwrap_or_default();
-        let report = self.pass(origin, how, false).await?;
-        let aliases: Vec<_> = sync_base::aliases(&before, &report.md5s)
+        let report = self.run_pass(origin, how, false).await?;
+        let aliases: Vec<_> = sync_base::previous_source_ids(&before, &report.md5s)
             .iter()
             .map(ToString::to_string)
             .collect();
         if report.broken_off.is_none() && !aliases.is_empty() {
             let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
             self.client
-                .own(http::Method::PUT, sync_base::ROUTE, &params)
+                .request_extension(http::Method::PUT, sync_base::SYNC_BASE_ROUTE, &params)
                 .await?;
         }
         if !self.stores_base {
@@ -169,9 +175,9 @@ impl Import {
     }
 
     /// Runs one import pass over the entire source.
-    async fn pass(
+    async fn run_pass(
         &mut self,
-        origin: &Origin,
+        origin: &ImportOrigin,
         how: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Report, Failure> {
@@ -211,7 +217,7 @@ impl Import {
         let reading = async move {
             while let Some(found) = found.recv().await {
                 let is_item = matches!(found, SourceEvent::Item(_));
-                if let Some(batch) = taken.take(found)
+                if let Some(batch) = taken.push_event(found)
                     && batches.send(batch).await.is_err()
                 {
                     return;
@@ -220,13 +226,13 @@ impl Import {
                     progress.step();
                 }
             }
-            for batch in taken.end() {
+            for batch in taken.flush_remaining() {
                 if batches.send(batch).await.is_err() {
                     return;
                 }
             }
         };
-        let (written, ()) = tokio::join!(self.send_all(full, &how), reading);
+        let (written, ()) = tokio::join!(self.send_batches(full, &how), reading);
         for (shown, results) in written? {
             intake.record_results(shown, results);
         }
@@ -235,7 +241,7 @@ impl Import {
     }
 
     /// Sends batches until there are no more. Returns the names and results of all items.
-    async fn send_all(
+    async fn send_batches(
         &mut self,
         mut batches: Receiver<Batch>,
         how: &[(&str, &str)],
@@ -263,13 +269,14 @@ impl Import {
         let answer = loop {
             match self
                 .client
-                .post_extension_json(ROUTE, &params, json.clone())
+                .post_extension_json(IMPORT_API_PATH, &params, json.clone())
                 .await
             {
                 Ok(answer) => break answer,
                 // Servers before 0.4 do not support these items, which are sent in separate batches.
                 Err(ClientError::Refused(why))
-                    if attempt == ATTEMPTS && matches!(items.first(), Some(Item::Resource(_))) =>
+                    if attempt == REQUEST_ATTEMPTS_MAX
+                        && matches!(items.first(), Some(Item::Resource(_))) =>
                 {
                     return Ok((
                         shown,
@@ -277,12 +284,14 @@ impl Import {
                     ));
                 }
                 // Retrying is safe: items that were already written are now reported as equal.
-                Err(error) if attempt == ATTEMPTS || !error.is_transient() => return Err(error.into()),
+                Err(error) if attempt == REQUEST_ATTEMPTS_MAX || !error.is_transient() => {
+                    return Err(error.into());
+                }
                 Err(_) => tokio::time::sleep(std::time::Duration::from_secs(1)).await,
             }
             attempt += 1;
         };
-        let answer: Results = serde_json::from_value(answer)
+        let answer: ImportBatchResponse = serde_json::from_value(answer)
             .map_err(|error| Failure::NotDone(format!("failed to parse the response: {error}")))?;
         self.stores_base = answer.stores_base;
         let met = answer.met.into_iter();
@@ -325,7 +334,7 @@ pub(crate) async fn config_md5s(
 
 /// Converts the result of reading a source. A closed channel is not an error here, because the receiver reports the
 /// cause.
-pub(crate) fn ignore_stopped(read: Result<(), SourceError>) -> Result<(), Failure> {
+pub(crate) fn ignore_closed_channel(read: Result<(), SourceError>) -> Result<(), Failure> {
     match read {
         Ok(()) | Err(SourceError::Stopped) => Ok(()),
         Err(SourceError::Client(error)) => Err(error.into()),

@@ -46,11 +46,11 @@ use std::process::ExitCode;
 pub use self::arguments::summary::commands_markdown;
 use self::arguments::{Action, Command, Refusal};
 use self::context::Context;
-pub use self::dev::{Dev, ShutdownTriggers};
+pub use self::dev::{DevServer, ShutdownTriggers};
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, report_failure};
 use self::output::Output;
-use self::selection::Selection;
+use self::selection::ServerSelection;
 use client::ClientError;
 use engine::backup::BackupError;
 use engine::settings::{Loaded, Settings};
@@ -58,33 +58,33 @@ use engine::terminal::{print, print_error};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]
-pub enum Start {
+pub enum StartupAction {
     /// Run the server.
     Server(Box<Loaded>),
     /// Run a throwaway server. The settings include neither its data directory nor free ports; [`Dev`] adds them.
-    Dev(Box<Loaded>, Dev),
+    Dev(Box<Loaded>, DevServer),
     /// Exit with this code.
     End(ExitCode),
 }
 
 /// Parses the command line of this process and runs the command.
-pub fn start() -> Start {
+pub fn start() -> StartupAction {
     let invocation = match arguments::from_process() {
         Ok(invocation) => invocation,
-        Err(refusal) => return Start::End(report_invalid_arguments(refusal)),
+        Err(refusal) => return StartupAction::End(report_invalid_arguments(refusal)),
     };
     let loaded = invocation.loaded;
     match invocation.action {
-        Action::Serve => Start::Server(Box::new(loaded)),
-        Action::Dev(command, flags) => match Dev::new(command, flags) {
-            Ok(dev) => Start::Dev(Box::new(loaded), dev),
-            Err(reason) => Start::End(report_failure(reason)),
+        Action::Serve => StartupAction::Server(Box::new(loaded)),
+        Action::Dev(command, flags) => match DevServer::new(command, flags) {
+            Ok(dev) => StartupAction::Dev(Box::new(loaded), dev),
+            Err(reason) => StartupAction::End(report_failure(reason)),
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            Start::End(print_result(printed, Exit::NotDone, false))
+            StartupAction::End(print_result(printed, Exit::NotDone, false))
         }
-        Action::Run(command) => Start::End(run(
+        Action::Run(command) => StartupAction::End(run(
             command,
             loaded.settings,
             &invocation.selection,
@@ -102,7 +102,7 @@ fn report_invalid_arguments(refusal: Refusal) -> ExitCode {
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }
-        Refusal::Mistakes(mistakes) => report_failure(mistakes),
+        Refusal::Mistakes(errors) => report_failure(errors),
     }
 }
 
@@ -129,7 +129,7 @@ impl Failure {
 
 type CommandResult = Result<Output, Failure>;
 
-fn run(mut command: Command, mut settings: Settings, selection: &Selection, json: bool) -> ExitCode {
+fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection, json: bool) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return report_failure(error),
@@ -144,7 +144,7 @@ fn run(mut command: Command, mut settings: Settings, selection: &Selection, json
         Command::Backup(command) => command.file.as_deref() == Some(Path::new("-")),
         _ => false,
     };
-    let selected = select(&mut command, &mut settings, selection);
+    let selected = resolve_target_server(&mut command, &mut settings, selection);
     let result = selected.and_then(|()| runtime.block_on(execute(command, &settings, selection)));
     // Does not wait for blocking tasks, such as the resolution of a host name.
     runtime.shutdown_background();
@@ -152,7 +152,11 @@ fn run(mut command: Command, mut settings: Settings, selection: &Selection, json
 }
 
 /// Resolves the target server of a command.
-fn select(command: &mut Command, settings: &mut Settings, selection: &Selection) -> Result<(), Failure> {
+fn resolve_target_server(
+    command: &mut Command,
+    settings: &mut Settings,
+    selection: &ServerSelection,
+) -> Result<(), Failure> {
     let directory = format!("the data directory {}", settings.storage.dir.display());
     match command {
         Command::User(_) | Command::Role(_) | Command::Permission(_) => {
@@ -179,16 +183,25 @@ fn select(command: &mut Command, settings: &mut Settings, selection: &Selection)
     Ok(())
 }
 
-async fn execute(command: Command, settings: &Settings, selection: &Selection) -> CommandResult {
+async fn execute(command: Command, settings: &Settings, selection: &ServerSelection) -> CommandResult {
     match command {
         Command::Config(command) => Box::pin(config::run(&command, settings)).await,
         Command::Service(command) => service::run(&command, settings).await,
         Command::Machine(command) => machine::run(&command, settings).await,
         Command::Namespace(command) => namespace::run(&command, settings).await,
-        Command::Mcp(command) => Box::pin(ai::document(ai::Kind::Mcp, &command, settings)).await,
-        Command::Agent(command) => Box::pin(ai::document(ai::Kind::Agent, &command, settings)).await,
-        Command::Prompt(command) => Box::pin(ai::prompt(&command, settings)).await,
-        Command::Skill(command) => Box::pin(ai::skill(&command, settings)).await,
+        Command::Mcp(command) => {
+            Box::pin(ai::run_document_command(ai::AiEntryKind::Mcp, &command, settings)).await
+        }
+        Command::Agent(command) => {
+            Box::pin(ai::run_document_command(
+                ai::AiEntryKind::Agent,
+                &command,
+                settings,
+            ))
+            .await
+        }
+        Command::Prompt(command) => Box::pin(ai::run_prompt_command(&command, settings)).await,
+        Command::Skill(command) => Box::pin(ai::run_skill_command(&command, settings)).await,
         Command::Follow(command) => Box::pin(follow::run(&command, settings)).await,
         Command::Webhook(command) => Box::pin(webhook::run(&command, settings)).await,
         Command::Changes(command) => changes::run(&command, settings).await,
@@ -199,14 +212,14 @@ async fn execute(command: Command, settings: &Settings, selection: &Selection) -
         Command::Restore(command) => backup::restore(&command, settings).await,
         Command::Export(command) => Box::pin(export::run(*command, settings)).await,
         Command::Import(command) => Box::pin(import::run(*command, settings)).await,
-        Command::User(command) => users::user(command, settings),
-        Command::Role(command) => users::role(command, settings),
-        Command::Permission(command) => users::permission(command, settings),
+        Command::User(command) => users::run_user_command(command, settings),
+        Command::Role(command) => users::run_role_command(command, settings),
+        Command::Permission(command) => users::run_permission_command(command, settings),
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),
         Command::Dev(_) => unreachable!("`dev` is handled as a separate action"),
-        Command::Man => manual::page(),
+        Command::Man => manual::man_page(),
         Command::Version { json } => Ok(manual::version(json)),
     }
 }

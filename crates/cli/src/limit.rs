@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use crate::arguments::limit::{LimitCommand, NewLimit};
 use crate::{CommandResult, Context, Output};
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::settings::Settings;
 
-const PATH: &str = "/v3/console/rnacos/limits";
+const LIMITS_API_PATH: &str = "/v3/console/rnacos/limits";
 
 pub(super) async fn run(command: &LimitCommand, settings: &Settings) -> CommandResult {
     match command {
@@ -18,14 +18,20 @@ pub(super) async fn run(command: &LimitCommand, settings: &Settings) -> CommandR
             let mut context = Context::open(server, settings)?;
             context.confirm_write(&format!("remove limit {number}"))?;
             let params = [("number", &*number.to_string())];
-            context.client.own(Method::DELETE, PATH, &params).await?;
-            Ok(Output::done(context.json, format!("removed limit {number}")))
+            context
+                .client
+                .request_extension(Method::DELETE, LIMITS_API_PATH, &params)
+                .await?;
+            Ok(Output::success(context.json, format!("removed limit {number}")))
         }
     }
 }
 
 async fn list(mut context: Context) -> CommandResult {
-    let found = context.client.own(Method::GET, PATH, &[]).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, LIMITS_API_PATH, &[])
+        .await?;
     let rows = found.as_array().into_iter().flatten().map(|one| {
         // Empty cells are printed as `-`, so that scripts can split rows on whitespace.
         let cell = |name: &str| match &one[name] {
@@ -46,7 +52,9 @@ async fn list(mut context: Context) -> CommandResult {
             cell("writes"),
             cell("connections"),
             effect.to_owned(),
-            one["untilMs"].as_i64().map_or_else(|| "-".to_owned(), date_time),
+            one["untilMs"]
+                .as_i64()
+                .map_or_else(|| "-".to_owned(), format_date_time),
         ]
     });
     let rows: Vec<_> = rows.collect();
@@ -80,7 +88,7 @@ async fn add(mut context: Context, limit: &NewLimit) -> CommandResult {
         .filter_map(|(name, value)| Some((*name, value.as_deref()?)));
     let made = context
         .client
-        .own(Method::POST, PATH, &given.collect::<Vec<_>>())
+        .request_extension(Method::POST, LIMITS_API_PATH, &given.collect::<Vec<_>>())
         .await?;
     Ok(match context.json {
         true => Output::json(&made),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::arguments::naming::MachineCommand;
-use crate::output::counted;
+use crate::output::format_count;
 use crate::{CommandResult, Context, Output};
 use client::ServiceInstance;
 use engine::settings::Settings;
@@ -12,15 +12,15 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
     match command {
         MachineCommand::Get { address, server } => {
             let mut context = Context::read_only(server, settings)?;
-            let found = context.client.instances_at(address).await?;
+            let found = context.client.instances_at_address(address).await?;
             let rows: Vec<_> = found.iter().map(row).collect();
             let head = ["SERVICE", "ADDRESS", "STATE", "OTHERS"];
             let note = found
                 .is_empty()
                 .then(|| format!("no instances found at {address}"));
             Ok(Output::table(context.json, &found, head, &rows)
-                .with_note(note)
-                .not_done_if(found.is_empty()))
+                .with_stderr_message(note)
+                .with_failure_exit_code(found.is_empty()))
         }
         MachineCommand::Offline {
             address,
@@ -29,7 +29,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             server,
         } => {
             let mut context = Context::open(server, settings)?;
-            let found = context.client.instances_at(address).await?;
+            let found = context.client.instances_at_address(address).await?;
             let alone = found.iter().filter(|it| it.is_enabled && it.others == 0);
             let alone: Vec<_> = alone
                 .map(|it| format!("service {} has no other available instance\n", it.service))
@@ -38,13 +38,13 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 let shown = format!("{}take {address} offline", alone.concat());
                 context.confirm_changes(&shown, *yes)?;
             }
-            set(context, address, found, false, *time).await
+            set_instances_enabled(context, address, found, false, *time).await
         }
         MachineCommand::Online { address, server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write(&format!("bring {address} online"))?;
-            let found = context.client.instances_at(address).await?;
-            set(context, address, found, true, None).await
+            let found = context.client.instances_at_address(address).await?;
+            set_instances_enabled(context, address, found, true, None).await
         }
     }
 }
@@ -59,7 +59,7 @@ fn row(it: &ServiceInstance) -> [String; 4] {
     [it.service.clone(), it.address.clone(), state.to_owned(), others]
 }
 
-async fn set(
+async fn set_instances_enabled(
     mut context: Context,
     address: &str,
     found: Vec<ServiceInstance>,
@@ -68,26 +68,29 @@ async fn set(
 ) -> CommandResult {
     if found.is_empty() {
         let why = format!("no instances found at {address}");
-        return Ok(Output::done(context.json, &why)
-            .with_note(Some(format!("rnacos: {why}")))
-            .not_done_if(true));
+        return Ok(Output::success(context.json, &why)
+            .with_stderr_message(Some(format!("rnacos: {why}")))
+            .with_failure_exit_code(true));
     }
     // With a new duration, instances that are already offline are included, to update their end time.
     let differ = |it: &&ServiceInstance| it.is_taken_out == is_enabled || time.is_some();
     let chosen: Vec<_> = found.iter().filter(differ).collect();
-    let mut count = context.client.enable(&chosen, is_enabled, time).await?;
+    let mut count = context
+        .client
+        .set_instances_enabled(&chosen, is_enabled, time)
+        .await?;
     let mut others = String::new();
     let unchanged = (chosen.len() as u64).saturating_sub(count);
     if unchanged > 0 {
         others.push_str(&format!(
             "; {} could not be changed",
-            counted(unchanged, "instance")
+            format_count(unchanged, "instance")
         ));
     }
     if is_enabled {
         for it in context
             .client
-            .instances_at(address)
+            .instances_at_address(address)
             .await?
             .iter()
             .filter(|it| !it.is_enabled)
@@ -103,7 +106,7 @@ async fn set(
         }
     }
     let (instances, state) = (
-        counted(count, "instance"),
+        format_count(count, "instance"),
         if is_enabled { "online" } else { "offline" },
     );
     let done = match (is_enabled, time) {
@@ -112,12 +115,15 @@ async fn set(
         (false, None) => format!("took {instances} offline"),
         (false, Some(time)) if time.as_secs() % 60 == 0 => format!(
             "took {instances} offline for {}",
-            counted(time.as_secs() / 60, "minute")
+            format_count(time.as_secs() / 60, "minute")
         ),
         (false, Some(time)) => format!(
             "took {instances} offline for {}",
-            counted(time.as_secs(), "second")
+            format_count(time.as_secs(), "second")
         ),
     };
-    Ok(Output::done(context.json, format!("{address}: {done}{others}")).not_done_if(unchanged > 0))
+    Ok(
+        Output::success(context.json, format!("{address}: {done}{others}"))
+            .with_failure_exit_code(unchanged > 0),
+    )
 }

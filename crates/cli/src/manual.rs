@@ -11,7 +11,7 @@ pub(crate) fn completions(shell: clap_complete::Shell) -> Output {
 }
 
 /// The manual page.
-pub(crate) fn page() -> CommandResult {
+pub(crate) fn man_page() -> CommandResult {
     let mut text = Vec::new();
     clap_mangen::Man::new(grammar())
         .render(&mut text)

@@ -6,14 +6,18 @@ use serde_json::{Value, json};
 use crate::advice::replace_propose_hint;
 use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
-use crate::output::{counted, field, warn};
+use crate::output::{field, format_count, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::proposal::AI_GROUPS;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> CommandResult {
-    let writer = async |server, id: &str| Context::open(server, settings)?.in_namespaces(&[id]).await;
-    let reader = async |server, id: &str| Context::read_only(server, settings)?.in_namespaces(&[id]).await;
+    let writer = async |server, id: &str| Context::open(server, settings)?.check_namespaces(&[id]).await;
+    let reader = async |server, id: &str| {
+        Context::read_only(server, settings)?
+            .check_namespaces(&[id])
+            .await
+    };
     match command {
         NamespaceCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         NamespaceCommand::Add {
@@ -33,7 +37,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             context.confirm_write(&format!("create namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
             context.client.add_namespace(id, name, description).await?;
-            Ok(Output::done(context.json, format!("created namespace {id}")))
+            Ok(Output::success(context.json, format!("created namespace {id}")))
         }
         NamespaceCommand::Syntax {
             id,
@@ -42,7 +46,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             server,
         } => match mode {
             Some(mode) => set_syntax(writer(server, id).await?, id, mode, except).await,
-            None => syntax(reader(server, id).await?, id).await,
+            None => show_syntax_check(reader(server, id).await?, id).await,
         },
         NamespaceCommand::Approvals {
             id,
@@ -55,7 +59,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             Some(count) => {
                 set_approvals(writer(server, id).await?, id, *count, (of_group, of_name), more).await
             }
-            None => approvals(reader(server, id).await?, id).await,
+            None => show_approval_rules(reader(server, id).await?, id).await,
         },
         NamespaceCommand::Rm { id, server } => remove(writer(server, id).await?, id).await,
     }
@@ -76,7 +80,7 @@ async fn list(mut context: Context) -> CommandResult {
 }
 
 /// Rejects a namespace that is not listed and has no configs, because its ID is probably mistyped.
-pub(crate) async fn must_exist(context: &mut Context, id: &str) -> Result<(), Failure> {
+pub(crate) async fn require_namespace(context: &mut Context, id: &str) -> Result<(), Failure> {
     // A user who may not list namespaces can still use one.
     if namespace_exists(context, id).await.unwrap_or(true) || context.client.config_count(id).await? > 0 {
         return Ok(());
@@ -103,15 +107,18 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
             there.configs
         ));
     }
-    Ok(Output::done(context.json, done))
+    Ok(Output::success(context.json, done))
 }
 
 /// API path for the approval rules of a namespace.
-const APPROVALS: &str = "/v3/console/rnacos/approvals";
+const APPROVALS_API_PATH: &str = "/v3/console/rnacos/approvals";
 
-async fn approvals(mut context: Context, id: &str) -> CommandResult {
+async fn show_approval_rules(mut context: Context, id: &str) -> CommandResult {
     let params = [("namespaceId", id)];
-    let found = context.client.own(Method::GET, APPROVALS, &params).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
+        .await?;
     let text = |rule: &Value, name: &str| match rule[name].as_str().unwrap_or_default() {
         "" => "*".to_owned(),
         pattern => pattern.to_owned(),
@@ -123,7 +130,7 @@ async fn approvals(mut context: Context, id: &str) -> CommandResult {
                 text(rule, "groupName"),
                 text(rule, "dataId"),
                 rule["approvals"].to_string(),
-                texts(&found["approvers"][at]).join(", "),
+                string_items(&found["approvers"][at]).join(", "),
             ]
         })
         .collect();
@@ -131,7 +138,7 @@ async fn approvals(mut context: Context, id: &str) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-fn texts(list: &Value) -> Vec<&str> {
+fn string_items(list: &Value) -> Vec<&str> {
     list.as_array()
         .into_iter()
         .flatten()
@@ -148,7 +155,10 @@ async fn set_approvals(
     more: &ApprovalRuleOptions,
 ) -> CommandResult {
     let params = [("namespaceId", id)];
-    let found = context.client.own(Method::GET, APPROVALS, &params).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
+        .await?;
     let mut rules = found["rules"].as_array().cloned().unwrap_or_default();
     let before = rules.clone();
     let with_ai = if more.with_ai { AI_GROUPS } else { &[] };
@@ -167,7 +177,10 @@ async fn set_approvals(
     }
     let listed = Value::from(rules.clone()).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];
-    let meant = context.client.own(Method::GET, APPROVALS, &params).await?;
+    let meant = context
+        .client
+        .request_extension(Method::GET, APPROVALS_API_PATH, &params)
+        .await?;
     let outlook = match count {
         0 => String::new(),
         _ => rule_effects(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
@@ -185,22 +198,28 @@ async fn set_approvals(
         let done = format!(
             "proposed new approval rules for namespace {id} (proposal {}){}",
             made["id"],
-            warnings(&made)
+            format_warnings(&made)
         );
-        return Ok(Output::done(context.json, done));
+        return Ok(Output::success(context.json, done));
     }
     params.extend(
         more.emergency
             .as_deref()
             .map(|reason| ("emergencyReason", reason)),
     );
-    context.client.own(Method::PUT, APPROVALS, &params).await?;
+    context
+        .client
+        .request_extension(Method::PUT, APPROVALS_API_PATH, &params)
+        .await?;
     let stored = context
         .client
-        .own(Method::GET, APPROVALS, &[("namespaceId", id)])
+        .request_extension(Method::GET, APPROVALS_API_PATH, &[("namespaceId", id)])
         .await?;
     let stored = stored["rules"].as_array().map(Vec::as_slice).unwrap_or_default();
-    Ok(Output::done(context.json, describe_rules(id, stored) + &outlook))
+    Ok(Output::success(
+        context.json,
+        describe_rules(id, stored) + &outlook,
+    ))
 }
 
 /// Describes all rules of a namespace.
@@ -212,7 +231,7 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
             ("", data_id) => format!(" for Data ID {data_id}"),
             (group, data_id) => format!(" for {group}/{data_id}"),
         };
-        counted(&rule["approvals"], "approval") + &scope
+        format_count(&rule["approvals"], "approval") + &scope
     };
     match rules {
         [] => format!("changes in {id} require no approval"),
@@ -227,7 +246,10 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
 /// Version 0.3 servers return none of this.
 fn rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
-    let (approvers, left_open) = (texts(&meant["approvers"][at]), texts(&meant["leftOpen"]));
+    let (approvers, left_open) = (
+        string_items(&meant["approvers"][at]),
+        string_items(&meant["leftOpen"]),
+    );
     if !approvers.is_empty() {
         text.push_str(&format!("\neligible approvers: {}", approvers.join(", ")));
     }
@@ -243,21 +265,21 @@ fn rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
              {arguments} --with-ai"
         ));
     }
-    text + &warnings(meant)
+    text + &format_warnings(meant)
 }
 
-fn warnings(answer: &Value) -> String {
-    let lines = texts(&answer["warnings"]).into_iter();
+fn format_warnings(answer: &Value) -> String {
+    let lines = string_items(&answer["warnings"]).into_iter();
     lines.map(|warning| format!("\nwarning: {warning}")).collect()
 }
 
 /// Route for the syntax check of a namespace.
-const SYNTAX: &str = "/v3/console/rnacos/syntax";
+const SYNTAX_CHECK_API_PATH: &str = "/v3/console/rnacos/syntax";
 
-async fn syntax(mut context: Context, id: &str) -> CommandResult {
+async fn show_syntax_check(mut context: Context, id: &str) -> CommandResult {
     let rules = context
         .client
-        .own(Method::GET, SYNTAX, &[("namespaceId", id)])
+        .request_extension(Method::GET, SYNTAX_CHECK_API_PATH, &[("namespaceId", id)])
         .await?;
     if context.json {
         return Ok(Output::json(&rules));
@@ -281,8 +303,11 @@ async fn set_syntax(mut context: Context, id: &str, mode: &str, except: &[String
     context.confirm_write(&format!("set the syntax check of {id} to {mode}"))?;
     let patterns = json!(patterns).to_string();
     let params = [("namespaceId", id), ("mode", mode), ("patterns", &patterns)];
-    context.client.own(Method::PUT, SYNTAX, &params).await?;
-    Ok(Output::done(
+    context
+        .client
+        .request_extension(Method::PUT, SYNTAX_CHECK_API_PATH, &params)
+        .await?;
+    Ok(Output::success(
         context.json,
         format!("set the syntax check of {id} to {mode}"),
     ))

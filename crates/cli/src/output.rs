@@ -25,13 +25,13 @@ pub(crate) struct Output {
 }
 
 /// The warnings that this process has printed.
-static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+static PRINTED_WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Prints a warning on standard error, unless it was printed before. The JSON result of a write repeats it.
 pub(crate) fn warn(warning: impl Display) {
     let warning = warning.to_string();
-    let warning = one_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
-    let mut printed = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let warning = sanitize_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
+    let mut printed = PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
     if !printed.contains(&warning) {
         print_error(format_args!("warning: {warning}"));
         printed.push(warning);
@@ -41,7 +41,7 @@ pub(crate) fn warn(warning: impl Display) {
 /// The JSON result of a command that prints no data.
 pub(crate) fn result_json(is_done: bool, message: &str) -> Value {
     let mut result = serde_json::json!({"done": is_done, "message": message});
-    let warnings = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let warnings = PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
     if !warnings.is_empty() {
         result["warnings"] = warnings.clone().into();
     }
@@ -57,7 +57,7 @@ impl Output {
     }
 
     /// A success message, as plain text or JSON.
-    pub(crate) fn done(json: bool, sentence: impl Into<String>) -> Output {
+    pub(crate) fn success(json: bool, sentence: impl Into<String>) -> Output {
         let sentence = sentence.into();
         if json {
             return Output::json(&result_json(true, &sentence));
@@ -73,7 +73,7 @@ impl Output {
     }
 
     /// Sets the exit code to 1 if the result is negative.
-    pub(crate) fn not_done_if(self, is_no: bool) -> Output {
+    pub(crate) fn with_failure_exit_code(self, is_no: bool) -> Output {
         let exit = if is_no { Exit::NotDone } else { self.exit };
         Output { exit, ..self }
     }
@@ -87,29 +87,29 @@ impl Output {
     ) -> Output {
         let output = match json {
             true => Output::json(value),
-            false => Output::text(table_of(head, rows, |row| row.each_ref().map(AsRef::as_ref))),
+            false => Output::text(format_table(head, rows, |row| row.each_ref().map(AsRef::as_ref))),
         };
-        output.with_note(rows.is_empty().then(|| "no entries found".to_owned()))
+        output.with_stderr_message(rows.is_empty().then(|| "no entries found".to_owned()))
     }
 
     /// Sets the explanatory message that is printed to standard error.
-    pub(crate) fn with_note(self, note: Option<String>) -> Output {
+    pub(crate) fn with_stderr_message(self, note: Option<String>) -> Output {
         Output { note, ..self }
     }
 
     /// The result of removing an object that does not exist: success with a warning, or an error if `must_exist` is
     /// set.
-    pub(crate) fn already_gone(json: bool, must_exist: bool, why: String) -> CommandResult {
+    pub(crate) fn already_removed_result(json: bool, must_exist: bool, why: String) -> CommandResult {
         if must_exist {
             return Err(Failure::NotDone(why));
         }
         warn(why);
-        Ok(Output::done(json, "nothing to remove"))
+        Ok(Output::success(json, "nothing to remove"))
     }
 }
 
 /// Formats a count with its noun: "1 config", "2 configs".
-pub(crate) fn counted(count: impl ToString, noun: &str) -> String {
+pub(crate) fn format_count(count: impl ToString, noun: &str) -> String {
     let count = count.to_string();
     let ending = if count == "1" { "" } else { "s" };
     format!("{count} {noun}{ending}")
@@ -122,17 +122,17 @@ pub(crate) fn field(value: &Value, name: &str) -> String {
 }
 
 /// A table with a header and a row for each item.
-pub(crate) fn table_of<T, const N: usize>(
+pub(crate) fn format_table<T, const N: usize>(
     head: [&str; N],
     items: &[T],
     cells: impl Fn(&T) -> [&str; N],
 ) -> String {
-    let mut widths = head.map(width_of);
+    let mut widths = head.map(display_width);
     let mut last_column_bytes = 0;
     for item in items {
         let row = cells(item);
         for (width, cell) in widths.iter_mut().zip(row) {
-            *width = width_of(cell).max(*width);
+            *width = display_width(cell).max(*width);
         }
         last_column_bytes += row.last().map_or(0, |cell| cell.len());
     }
@@ -149,8 +149,8 @@ pub(crate) fn table_of<T, const N: usize>(
 /// Appends a row of a table.
 fn push_row<const N: usize>(text: &mut String, row: [&str; N], widths: [usize; N]) {
     for (cell, width) in row.into_iter().zip(widths) {
-        push_one_line(text, cell);
-        let padding = width.saturating_sub(width_of(cell)) + 2;
+        push_sanitized_line(text, cell);
+        let padding = width.saturating_sub(display_width(cell)) + 2;
         text.extend(std::iter::repeat_n(' ', padding));
     }
     text.truncate(text.trim_end_matches(' ').len());
@@ -158,23 +158,23 @@ fn push_row<const N: usize>(text: &mut String, row: [&str; N], widths: [usize; N
 }
 
 /// Returns the display width of a cell in terminal columns. A Chinese character takes two.
-fn width_of(cell: &str) -> usize {
+fn display_width(cell: &str) -> usize {
     // Fast path: computing the Unicode width is much slower, and long tables have hundreds of thousands of cells.
     if cell.is_ascii() {
         return cell.len();
     }
-    one_line(cell).width()
+    sanitize_line(cell).width()
 }
 
 /// Sanitizes a string from the server for a terminal: control characters are replaced, so it cannot move the cursor or
 /// start a new line.
-pub(crate) fn one_line(text: &str) -> String {
+pub(crate) fn sanitize_line(text: &str) -> String {
     let mut line = String::new();
-    push_one_line(&mut line, text);
+    push_sanitized_line(&mut line, text);
     line
 }
 
-fn push_one_line(line: &mut String, text: &str) {
+fn push_sanitized_line(line: &mut String, text: &str) {
     // Without an early exit, the compiler vectorizes this loop.
     let is_plain = text
         .bytes()
@@ -213,6 +213,9 @@ mod tests {
             "名  字    4",
             "orders    5\n",
         ];
-        assert_eq!(table_of(["NAME", "N"], &rows, |row| *row), expected.join("\n"));
+        assert_eq!(
+            format_table(["NAME", "N"], &rows, |row| *row),
+            expected.join("\n")
+        );
     }
 }

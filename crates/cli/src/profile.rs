@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use crate::output::warn;
-use domain::model::nearest;
+use domain::model::nearest_name;
 use engine::platform::{self, HOME_VARIABLE};
 use engine::settings::{boolean, parse_env_file};
 
@@ -40,12 +40,12 @@ pub(crate) fn url_variable() -> Option<String> {
 /// # Errors
 /// The profile does not exist, is readable by other users, or has an invalid line.
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
-    let folder = profile_dir()
+    let dir = profile_dir()
         .ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
     if !platform::is_valid_file_name(name) {
         return Err(format!("invalid profile name {name}"));
     }
-    let path = folder.join(format!("{name}.env"));
+    let path = dir.join(format!("{name}.env"));
     let at = path.display();
     let bytes = std::fs::read(&path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => format!(
@@ -60,9 +60,9 @@ pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
             "{at} is readable by other users and may contain a password; run chmod 600 {at}"
         ));
     }
-    let read = parse_env_file(&bytes).map_err(|mistakes| {
-        let mistakes: Vec<_> = mistakes.iter().map(ToString::to_string).collect();
-        format!("{at}: {}", mistakes.join("; "))
+    let read = parse_env_file(&bytes).map_err(|errors| {
+        let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
+        format!("{at}: {}", errors.join("; "))
     })?;
     Ok(read.values)
 }
@@ -90,7 +90,7 @@ pub(crate) fn read_checked(name: &str, has_url: bool) -> Result<BTreeMap<String,
         .keys()
         .filter(|variable| !VARIABLES.contains(&variable.as_str()))
     {
-        let meant = nearest(unknown, VARIABLES, 3).map(|meant| format!("; did you mean {meant}?"));
+        let meant = nearest_name(unknown, VARIABLES, 3).map(|meant| format!("; did you mean {meant}?"));
         warn(format_args!(
             "profile {name}: unknown variable {unknown} is ignored{}",
             meant.unwrap_or_default()

@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 /// Delay before the bar appears, so that short operations show none.
 const SHOW_DELAY: Duration = Duration::from_millis(500);
 /// Refresh interval of a bar that tracks work on another thread.
-const TICK: Duration = Duration::from_millis(100);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Unit of a progress bar.
 #[derive(Clone, Copy)]
@@ -56,7 +56,7 @@ impl Progress {
             scope.spawn(move || {
                 let progress = Progress::new(Some(all), Unit::Bytes);
                 // An error other than a timeout means that the work has ended.
-                while end.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+                while end.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                     progress.set_position(read.load(Relaxed));
                 }
             });

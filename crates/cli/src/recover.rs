@@ -33,7 +33,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
                 false => Output::text(format!("{empty}\n")),
             });
         }
-        inspection => inspection.map_err(failed)?,
+        inspection => inspection.map_err(open_error_to_failure)?,
     };
     let (loss, yes) = match &command {
         RecoverCommand::Inspect if json => return Ok(inspection_json(&inspection)),
@@ -50,9 +50,9 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
         )));
     }
     if matches!(command, RecoverCommand::AcceptLoss { .. })
-        && recover::is_data_intact(dir, LAYOUT).map_err(failed)?
+        && recover::is_data_intact(dir, LAYOUT).map_err(open_error_to_failure)?
     {
-        return Ok(Output::done(
+        return Ok(Output::success(
             json,
             "no data is missing, so there is no loss to accept; start the node normally",
         ));
@@ -63,12 +63,15 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     } else {
         confirm(loss, Confirmer::Anyone)?;
     }
-    show(&format!("{}\n", repair(command, dir).map_err(failed)?))?;
+    show(&format!(
+        "{}\n",
+        repair(command, dir).map_err(open_error_to_failure)?
+    ))?;
     match verify_startup(dir) {
         Ok(Index(0)) => Err(Failure::NotDone(format!(
             "no data could be recovered: {EMPTY_NODE_WARNING}"
         ))),
-        Ok(_) => Ok(Output::done(json, "recovery complete; restart the node")),
+        Ok(_) => Ok(Output::success(json, "recovery complete; restart the node")),
         Err(error) => Err(Failure::NotDone(format!(
             "the changes above were applied, but the node still cannot start ({error}); run `rnacos recover \
              inspect`, then `rnacos recover accept-loss`, or restore a backup"
@@ -90,7 +93,7 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
             }
             Ok(format!(
                 "{report}{}",
-                recover::force_single(dir, new_cluster_id(), LAYOUT)?
+                recover::force_single_node(dir, new_cluster_id(), LAYOUT)?
             ))
         }
         RecoverCommand::Unquarantine { names, .. } => {
@@ -105,11 +108,11 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
 /// Opens the data directory and loads the state, as at startup. Returns the last log index, which is 0 for an empty
 /// node.
 fn verify_startup(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
-    let folder = DataDir::open(dir)?;
-    if folder.stage()? != InitStage::Formed {
+    let directory = DataDir::open(dir)?;
+    if directory.stage()? != InitStage::Formed {
         return Ok(Index(0));
     }
-    let opened = folder.start(Options {
+    let opened = directory.start(Options {
         layout: LAYOUT,
         ..Options::default()
     })?;
@@ -133,7 +136,7 @@ fn inspection_json(inspection: &recover::Inspection) -> Output {
     }))
 }
 
-fn failed(error: OpenError) -> Failure {
+fn open_error_to_failure(error: OpenError) -> Failure {
     Failure::NotDone(error.to_string())
 }
 

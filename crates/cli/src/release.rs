@@ -3,7 +3,7 @@
 use crate::output::{result_json, warn};
 use crate::{Context, Failure, Output};
 use client::{ReleaseOptions, ReleaseResult};
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::terminal::print_error;
 
 /// Message suffix for a release that becomes a proposal: the proposal ID, if any, and its scheduled time.
@@ -16,7 +16,7 @@ pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) 
     let number = released.proposal.map(|id| format!(" (proposal {id}{more})"));
     let when = route
         .at_ms
-        .map(|at_ms| format!("; scheduled for {} UTC", date_time(at_ms)));
+        .map(|at_ms| format!("; scheduled for {} UTC", format_date_time(at_ms)));
     number.unwrap_or_default() + &when.unwrap_or_default()
 }
 
@@ -24,7 +24,7 @@ pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) 
 pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
     released.warnings.iter().for_each(warn);
     if !context.json {
-        return Output::done(false, sentence);
+        return Output::success(false, sentence);
     }
     let mut done = result_json(true, &sentence);
     if released.is_dry_run {
@@ -65,7 +65,7 @@ pub(crate) fn summary(
 /// The result of a dry run on a server that does not support dry runs.
 pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
     if route.needs_login() {
-        return Err(unsupported_route_error());
+        return Err(unsupported_release_mode_error());
     }
     Ok(ReleaseResult {
         is_dry_run: true,
@@ -78,7 +78,7 @@ pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult,
 }
 
 /// The error for a release mode (such as proposal or scheduled) that the server does not support.
-pub(crate) fn unsupported_route_error() -> Failure {
+pub(crate) fn unsupported_release_mode_error() -> Failure {
     Failure::NotDone(
         "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),
     )

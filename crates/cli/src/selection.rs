@@ -7,16 +7,16 @@ use std::path::PathBuf;
 
 use crate::output::warn;
 use crate::{Failure, profile};
-use domain::model::nearest;
+use domain::model::nearest_name;
 use engine::local_command::LocalNode;
 use engine::settings::{self, CLI_VARIABLES, Settings};
 
-const DATA_DIR: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
-const HTTP_PORT: [&str; 1] = ["RNACOS_HTTP_PORT"];
+const DATA_DIR_SETTINGS: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
+const HTTP_PORT_SETTINGS: [&str; 1] = ["RNACOS_HTTP_PORT"];
 
 /// Everything on the command line and in the environment that can select a server.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Selection {
+pub(crate) struct ServerSelection {
     /// The value of `--url`, or of its variable for a command that has the flag.
     pub(crate) url: Option<String>,
     /// The value of `--profile`, or of its variable for a command that has the flag.
@@ -28,7 +28,7 @@ pub(crate) struct Selection {
     pub(crate) file: (PathBuf, BTreeMap<String, String>),
 }
 
-impl Selection {
+impl ServerSelection {
     /// Selects the server for a command that uses the HTTP API. Stores the address of the local node in the settings.
     ///
     /// # Errors
@@ -36,38 +36,49 @@ impl Selection {
     pub(crate) fn select_server(&self, settings: &mut Settings) -> Result<(), Failure> {
         self.warn_of_unused_variables();
         let directory = settings.storage.dir.clone();
-        let node = self.is_given(&DATA_DIR).then(|| LocalNode::of(&directory));
+        let node = self
+            .is_setting_set(&DATA_DIR_SETTINGS)
+            .then(|| LocalNode::from_data_dir(&directory));
         let (directory, url) = (directory.display(), self.effective_url());
         let network = &mut settings.network;
         match node {
             Some(LocalNode::Running(node)) => {
                 let port = node.http.port();
-                if url.is_none() && self.is_given(&HTTP_PORT) && ![0, port].contains(&network.http_port) {
+                if url.is_none()
+                    && self.is_setting_set(&HTTP_PORT_SETTINGS)
+                    && ![0, port].contains(&network.http_port)
+                {
                     let why = format!(
                         "the node with data directory {directory} uses HTTP port {port}, not {}",
                         network.http_port
                     );
                     // Without a flag for the directory, the port is the more specific choice.
-                    if !self.is_flag(&DATA_DIR) {
+                    if !self.is_set_by_flag(&DATA_DIR_SETTINGS) {
                         warn(why);
                         return Ok(());
                     }
-                    self.reject(&HTTP_PORT, &why, "remove either --data-dir or --http-port")?;
+                    self.reject_flags(
+                        &HTTP_PORT_SETTINGS,
+                        &why,
+                        "remove either --data-dir or --http-port",
+                    )?;
                 }
-                if !self.is_flag(&HTTP_PORT) || network.http_port == 0 || url.is_none() {
+                if !self.is_set_by_flag(&HTTP_PORT_SETTINGS) || network.http_port == 0 || url.is_none() {
                     (network.host, network.http_port, network.grpc_port) =
                         (node.http.ip(), port, node.grpc_port);
                 }
             }
-            Some(LocalNode::Stopped) if url.is_none() || self.is_flag(&DATA_DIR) => {
+            Some(LocalNode::Stopped) if url.is_none() || self.is_set_by_flag(&DATA_DIR_SETTINGS) => {
                 let why = format!("no node is running with data directory {directory}");
-                self.reject(
-                    &DATA_DIR,
+                self.reject_flags(
+                    &DATA_DIR_SETTINGS,
                     &why,
                     "start the node, or select a server with --url only",
                 )?;
             }
-            Some(LocalNode::Unknown) if self.is_flag(&DATA_DIR) && !self.is_given(&HTTP_PORT) => {
+            Some(LocalNode::Unknown)
+                if self.is_set_by_flag(&DATA_DIR_SETTINGS) && !self.is_setting_set(&HTTP_PORT_SETTINGS) =>
+            {
                 warn(format_args!(
                     "cannot read the node's port from {directory}; set --http-port if the port is not {}",
                     network.http_port
@@ -75,17 +86,18 @@ impl Selection {
             }
             _ => {}
         }
-        let is_local = matches!(node, Some(LocalNode::Running(_))) || self.is_given(&HTTP_PORT);
+        let is_local =
+            matches!(node, Some(LocalNode::Running(_))) || self.is_setting_set(&HTTP_PORT_SETTINGS);
         let local = SocketAddr::new(network.host, network.http_port);
-        match url.filter(|url| is_local && !url_points_to(url, local)) {
+        match url.filter(|url| is_local && !is_url_of_local_node(url, local)) {
             Some(url) => {
                 let why = format!(
                     "URL {} does not match the local node at {local} (selected by the data directory or HTTP port \
                      setting)",
                     domain::model::without_credentials(&url)
                 );
-                self.reject(
-                    &[&DATA_DIR[..], &HTTP_PORT].concat(),
+                self.reject_flags(
+                    &[&DATA_DIR_SETTINGS[..], &HTTP_PORT_SETTINGS].concat(),
                     &why,
                     "remove --data-dir and --http-port, or --url, RNACOS_URL and --profile",
                 )
@@ -110,9 +122,9 @@ impl Selection {
     pub(crate) fn select_directory(&self, settings: &Settings) -> Result<(), Failure> {
         let directory = settings.storage.dir.display();
         self.warn_of_unused_url(&format!("the node with data directory {directory}"));
-        match LocalNode::of(&settings.storage.dir) {
+        match LocalNode::from_data_dir(&settings.storage.dir) {
             LocalNode::Running(node)
-                if self.is_given(&HTTP_PORT)
+                if self.is_setting_set(&HTTP_PORT_SETTINGS)
                     && ![0, node.http.port()].contains(&settings.network.http_port) =>
             {
                 let why = format!(
@@ -120,7 +132,7 @@ impl Selection {
                     node.http.port(),
                     settings.network.http_port
                 );
-                self.reject(&HTTP_PORT, &why, "select the node with --data-dir")
+                self.reject_flags(&HTTP_PORT_SETTINGS, &why, "select the node with --data-dir")
             }
             _ => Ok(()),
         }
@@ -131,17 +143,19 @@ impl Selection {
     /// # Errors
     /// `--data-dir` selects a node that is not running.
     pub(crate) fn select_member(&self, settings: &Settings) -> Result<Option<String>, Failure> {
-        if !self.is_given(&DATA_DIR) || self.is_given(&["RNACOS_RAFT_NODE_ADDR", "RNACOS_RAFT_JOIN_ADDR"]) {
+        if !self.is_setting_set(&DATA_DIR_SETTINGS)
+            || self.is_setting_set(&["RNACOS_RAFT_NODE_ADDR", "RNACOS_RAFT_JOIN_ADDR"])
+        {
             return Ok(None);
         }
         let directory = &settings.storage.dir;
-        match LocalNode::of(directory) {
+        match LocalNode::from_data_dir(directory) {
             LocalNode::Running(node) => Ok(Some(
                 SocketAddr::new(connect_address(node.http.ip()), node.grpc_port).to_string(),
             )),
             LocalNode::Stopped => {
                 let why = format!("no node is running with data directory {}", directory.display());
-                self.reject(&DATA_DIR, &why, "select a member with --at")
+                self.reject_flags(&DATA_DIR_SETTINGS, &why, "select a member with --at")
                     .map(|()| None)
             }
             LocalNode::Unknown => Ok(None),
@@ -150,22 +164,22 @@ impl Selection {
 
     /// Fails if one of these settings is given as a flag. An environment variable or a settings file may be meant for a
     /// server in the same environment, so those only cause a warning.
-    fn reject(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
-        if self.is_flag(names) {
+    fn reject_flags(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
+        if self.is_set_by_flag(names) {
             return Err(Failure::NotDone(format!("{why}; {advice}")));
         }
         warn(why);
         Ok(())
     }
 
-    fn is_flag(&self, names: &[&str]) -> bool {
-        has_any(&self.flags, names)
+    fn is_set_by_flag(&self, names: &[&str]) -> bool {
+        contains_any_key(&self.flags, names)
     }
 
-    fn is_given(&self, names: &[&str]) -> bool {
+    fn is_setting_set(&self, names: &[&str]) -> bool {
         [&self.flags, &self.environment, &self.file.1]
             .iter()
-            .any(|values| has_any(values, names))
+            .any(|values| contains_any_key(values, names))
     }
 
     /// Returns the URL in effect. An invalid profile is not reported here, but when the client is created.
@@ -173,7 +187,7 @@ impl Selection {
         let given = self
             .url
             .as_ref()
-            .map(|url| settings::unquoted(url).unwrap_or_else(|| url.clone()));
+            .map(|url| settings::strip_quotes(url).unwrap_or_else(|| url.clone()));
         given.or_else(|| profile::read(self.profile.as_ref()?).ok()?.remove("RNACOS_URL"))
     }
 
@@ -187,7 +201,7 @@ impl Selection {
                 ));
             }
         }
-        if has_any(&self.environment, &["RNACOS_PROTECTED"]) {
+        if contains_any_key(&self.environment, &["RNACOS_PROTECTED"]) {
             warn("RNACOS_PROTECTED is ignored in the environment: set it in a profile");
         }
         let is_unknown =
@@ -195,7 +209,7 @@ impl Selection {
         for name in self.environment.keys().filter(is_unknown) {
             // Kubernetes sets RNACOS_PORT for a Service of this name, and NACOS_URL belongs to other tools.
             let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
-            if let Some(meant) = nearest(name, CLI_VARIABLES, 2).filter(|_| is_ours) {
+            if let Some(meant) = nearest_name(name, CLI_VARIABLES, 2).filter(|_| is_ours) {
                 warn(format_args!(
                     "unknown environment variable {name} is ignored; did you mean {meant}?"
                 ));
@@ -204,7 +218,7 @@ impl Selection {
     }
 }
 
-fn has_any(values: &BTreeMap<String, String>, names: &[&str]) -> bool {
+fn contains_any_key(values: &BTreeMap<String, String>, names: &[&str]) -> bool {
     names
         .iter()
         .any(|name| values.get(*name).is_some_and(|value| !value.trim().is_empty()))
@@ -220,7 +234,7 @@ pub(crate) fn connect_address(ip: IpAddr) -> IpAddr {
 }
 
 /// Whether a URL points to the local node that listens on this address. An invalid URL is reported later.
-fn url_points_to(url: &str, node: SocketAddr) -> bool {
+fn is_url_of_local_node(url: &str, node: SocketAddr) -> bool {
     let Ok(url) = client::nacos_url(url) else {
         return true;
     };

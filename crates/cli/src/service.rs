@@ -14,12 +14,12 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
     let namespace = command.namespace();
     let open = async |server: &Server| {
         Context::open(server, settings)?
-            .in_namespaces(namespace.as_slice())
+            .check_namespaces(namespace.as_slice())
             .await
     };
     let read = async |server: &Server| {
         Context::read_only(server, settings)?
-            .in_namespaces(namespace.as_slice())
+            .check_namespaces(namespace.as_slice())
             .await
     };
     match command {
@@ -33,9 +33,9 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             name,
             existence,
             server,
-        } => callers::callers(read(server).await?, key(name), existence.must_exist).await,
-        ServiceCommand::Lost { drop: true, server } => drop_kept(open(server).await?).await,
-        ServiceCommand::Lost { server, .. } => callers::lost(read(server).await?).await,
+        } => callers::show_callers(read(server).await?, key(name), existence.must_exist).await,
+        ServiceCommand::Lost { drop: true, server } => remove_retained_instances(open(server).await?).await,
+        ServiceCommand::Lost { server, .. } => callers::show_lost_services(read(server).await?).await,
         ServiceCommand::Watch { name, count, server } => {
             watch::service(read(server).await?, key(name), *count).await
         }
@@ -52,9 +52,9 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             context.confirm_write(&format!("register {address} for {}", name.service))?;
             context
                 .client
-                .register(key(name), split(address), weight, &metadata)
+                .register(key(name), split_host_port(address), weight, &metadata)
                 .await?;
-            Ok(Output::done(
+            Ok(Output::success(
                 context.json,
                 format!("registered {address} for {}", name.service),
             ))
@@ -68,11 +68,14 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
     }
 }
 
-async fn drop_kept(mut context: Context) -> CommandResult {
+async fn remove_retained_instances(mut context: Context) -> CommandResult {
     context.confirm_write("remove the instances that were retained after a proxy failure")?;
     let path = "/v3/console/rnacos/services/kept";
-    let count = context.client.own(http::Method::DELETE, path, &[]).await?;
-    Ok(Output::done(
+    let count = context
+        .client
+        .request_extension(http::Method::DELETE, path, &[])
+        .await?;
+    Ok(Output::success(
         context.json,
         format!("retained instances removed: {count}"),
     ))
@@ -86,19 +89,21 @@ async fn deregister(
     address: &str,
     must_exist: bool,
 ) -> CommandResult {
-    let (service, wanted) = (&name.service, split(address));
+    let (service, wanted) = (&name.service, split_host_port(address));
     match context.client.instances(key(name)).await {
         Ok(there) if there.is_empty() => {
             let why = hints::missing_service_message(&mut context.client, key(name)).await;
-            return Output::already_gone(context.json, must_exist, why);
+            return Output::already_removed_result(context.json, must_exist, why);
         }
         Ok(mut there) => {
-            there.retain(|it| address::same(&address::join(&it.ip, &it.port), address));
+            there.retain(|it| {
+                address::same_host_and_port(&address::join_host_port(&it.ip, &it.port), address)
+            });
             if there.is_empty() {
                 let why = format!(
                     "instance {address} not found in service {service}; list instances with `rnacos service get`"
                 );
-                return Output::already_gone(context.json, must_exist, why);
+                return Output::already_removed_result(context.json, must_exist, why);
             }
             if there.iter().all(|it| it.ephemeral == "true") {
                 return Err(Failure::NotDone(format!(
@@ -114,7 +119,7 @@ async fn deregister(
     }
     context.confirm_write(&format!("deregister {address} from {service}"))?;
     context.client.deregister(key(name), wanted).await?;
-    Ok(Output::done(
+    Ok(Output::success(
         context.json,
         format!("deregistered {address} from {service}"),
     ))
@@ -131,7 +136,7 @@ async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandRe
     let note = found
         .is_empty()
         .then(|| format!("no {matching}services found in namespace {namespace}"));
-    Ok(Output::table(context.json, &found, head, &rows).with_note(note))
+    Ok(Output::table(context.json, &found, head, &rows).with_stderr_message(note))
 }
 
 async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
@@ -144,8 +149,8 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
             false => None,
         };
         return Ok(Output::table(context.json, &found, head, &rows)
-            .with_note(note)
-            .not_done_if(found.is_empty()));
+            .with_stderr_message(note)
+            .with_failure_exit_code(found.is_empty()));
     }
     // Instances of another registry are listed separately, after those of this cluster.
     found.sort_by(|one, other| one.site.cmp(&other.site));
@@ -164,7 +169,7 @@ fn row(it: &Instance) -> [String; 5] {
         (_, "false") => "unhealthy",
         _ => "healthy",
     };
-    let address = address::join(&it.ip, &it.port);
+    let address = address::join_host_port(&it.ip, &it.port);
     let metadata = it.metadata.to_string();
     [
         address,
@@ -192,7 +197,7 @@ fn key(name: &ServiceName) -> client::Key<'_> {
 }
 
 /// Splits an address into host and port.
-fn split(address: &str) -> Address<'_> {
+fn split_host_port(address: &str) -> Address<'_> {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
     Address {
         ip: host.trim_matches(['[', ']']),

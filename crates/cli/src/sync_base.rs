@@ -7,17 +7,17 @@ use http::Method;
 
 use crate::Failure;
 use client::{Client, ClientError};
-use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, matching_registries};
+use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, matching_registries};
 use domain::model::{ConfigKey, Md5};
 use engine::terminal::print_error;
-use migration::sync_base::{ROUTE, Row};
+use migration::sync_base::{Row, SYNC_BASE_ROUTE};
 
 /// Maximum number of entries per request.
-const ROWS_MAX: usize = 1_000;
+const ENTRIES_PER_REQUEST_MAX: usize = 1_000;
 
 /// Returns all entries; `None` if the server stores no sync base, or if the user may not read it.
-pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<BaseEntry>>, Failure> {
-    let rows = match own.own(Method::GET, ROUTE, &[]).await {
+pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>, Failure> {
+    let rows = match own.request_extension(Method::GET, SYNC_BASE_ROUTE, &[]).await {
         Ok(rows) => rows,
         Err(ClientError::NotAllowed(_) | ClientError::NotFound(_)) => return Ok(None),
         Err(error) if error.is_unsupported() => return Ok(None),
@@ -60,7 +60,7 @@ impl ExportBase {
     ) -> Result<ExportBase, Failure> {
         let stored = read(own).await?;
         let mut base = ExportBase {
-            registry: RegistryId::of(address),
+            registry: RegistryId::from_address(address),
             is_stored: stored.is_some(),
             ..ExportBase::default()
         };
@@ -89,14 +89,14 @@ impl ExportBase {
     }
 
     /// Returns the local and remote MD5s from the last time that both sides were in sync.
-    pub(crate) fn of(&self, about: &SyncKey) -> Option<(Md5, Md5)> {
+    pub(crate) fn last_synced_md5s(&self, about: &SyncKey) -> Option<(Md5, Md5)> {
         self.entries.get(about).map(|agreed| (agreed.ours, agreed.theirs))
     }
 
     /// Records that both sides now have this MD5, or that neither has the item.
     pub(crate) fn update(&mut self, about: SyncKey, md5: Option<Md5>) {
         if !self.foreign.contains(&about) {
-            self.updates.insert(about, md5.map(BaseMd5s::on));
+            self.updates.insert(about, md5.map(BaseMd5s::with_same_md5));
         }
     }
 
@@ -118,9 +118,9 @@ impl ExportBase {
         let rows: Vec<_> = all
             .map(|(about, agreed)| Row::new(about, agreed, self.registry))
             .collect();
-        for batch in rows.chunks(ROWS_MAX).filter(|_| self.is_stored) {
+        for batch in rows.chunks(ENTRIES_PER_REQUEST_MAX).filter(|_| self.is_stored) {
             if let Err(error) = own
-                .post_extension_json(ROUTE, &[], serde_json::json!(batch).to_string())
+                .post_extension_json(SYNC_BASE_ROUTE, &[], serde_json::json!(batch).to_string())
                 .await
             {
                 print_error(format!(
@@ -136,7 +136,7 @@ impl ExportBase {
 /// Returns the MD5s of the remote configs in the namespaces of a sync base.
 async fn remote_md5s(
     other: &mut Client,
-    base: &[BaseEntry],
+    base: &[SyncBaseEntry],
 ) -> Result<BTreeMap<ConfigKey, Option<Md5>>, Failure> {
     let namespaces: BTreeSet<_> = base.iter().map(|entry| entry.about.namespace_id()).collect();
     let mut md5s = BTreeMap::new();

@@ -14,7 +14,7 @@ use crate::output::{result_json, warn};
 use crate::{CommandResult, Failure, Output};
 use domain::access::PasswordHash;
 use engine::clock;
-use engine::local_command::{self, LocalCommand, LocalResponse, NOT_FOUND, WARNING};
+use engine::local_command::{self, LocalCommand, LocalResponse, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX};
 use engine::settings::Settings;
 
 /// Timeout for the node's response. A change needs a majority of the nodes.
@@ -23,8 +23,11 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs `rnacos user …`.
-pub(crate) fn user(Local { command, json }: Local<UserCommand>, settings: &Settings) -> CommandResult {
-    let password = |from_input| password(from_input, settings.access.strong_passwords);
+pub(crate) fn run_user_command(
+    Local { command, json }: Local<UserCommand>,
+    settings: &Settings,
+) -> CommandResult {
+    let password = |from_input| read_or_generate_password(from_input, settings.access.strong_passwords);
     let prepared = match command {
         UserCommand::Add { user, password_stdin } => {
             password(password_stdin).map(|(hash, made)| (LocalCommand::AddUser { user, hash }, made))
@@ -49,7 +52,10 @@ pub(crate) fn user(Local { command, json }: Local<UserCommand>, settings: &Setti
 }
 
 /// Runs `rnacos role …`.
-pub(crate) fn role(Local { command, json }: Local<RoleCommand>, settings: &Settings) -> CommandResult {
+pub(crate) fn run_role_command(
+    Local { command, json }: Local<RoleCommand>,
+    settings: &Settings,
+) -> CommandResult {
     let must_exist = matches!(command, RoleCommand::Remove { existence, .. } if existence.must_exist);
     let request = match command {
         RoleCommand::Add { role, user } => LocalCommand::Bind { role, user },
@@ -61,7 +67,7 @@ pub(crate) fn role(Local { command, json }: Local<RoleCommand>, settings: &Setti
 }
 
 /// Runs `rnacos permission …`.
-pub(crate) fn permission(
+pub(crate) fn run_permission_command(
     Local { command, json }: Local<PermissionCommand>,
     settings: &Settings,
 ) -> CommandResult {
@@ -97,11 +103,11 @@ pub(crate) fn permission(
 fn run(
     request: &LocalCommand,
     made: Option<String>,
-    folder: &Path,
+    dir: &Path,
     json: bool,
     must_exist: bool,
 ) -> CommandResult {
-    match send_local_command(request, folder).map_err(Failure::NotDone)? {
+    match send_local_command(request, dir).map_err(Failure::NotDone)? {
         Some(LocalResponse::Done(lines)) if json && request.is_read_only() => {
             let row = |line: &String| match request {
                 LocalCommand::Users => Ok(json!({"user": line})),
@@ -114,7 +120,9 @@ fn run(
         }
         Some(LocalResponse::Done(mut lines)) => {
             lines
-                .extract_if(.., |line| !request.is_read_only() && line.starts_with(WARNING))
+                .extract_if(.., |line| {
+                    !request.is_read_only() && line.starts_with(WARNING_PREFIX)
+                })
                 .for_each(warn);
             if json {
                 let mut done = result_json(true, &lines.join("\n"));
@@ -125,10 +133,11 @@ fn run(
             }
             lines.extend(made.map(|password| format!("password: {password}")));
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
-            Ok(Output::text(text).with_note(lines.is_empty().then(|| "no entries found".to_owned())))
+            Ok(Output::text(text)
+                .with_stderr_message(lines.is_empty().then(|| "no entries found".to_owned())))
         }
-        Some(LocalResponse::Refused(reason)) if reason.starts_with(NOT_FOUND) => {
-            Output::already_gone(json, must_exist, reason)
+        Some(LocalResponse::Refused(reason)) if reason.starts_with(NOT_FOUND_ERROR_PREFIX) => {
+            Output::already_removed_result(json, must_exist, reason)
         }
         Some(LocalResponse::Refused(reason)) => Err(Failure::NotDone(reason)),
         None => {
@@ -136,7 +145,7 @@ fn run(
             Err(Failure::Unknown(format!(
                 "the node with data directory {} did not respond within {} s. It will execute the command once it is \
                  running and the cluster has a leader.{}",
-                folder.display(),
+                dir.display(),
                 RESPONSE_TIMEOUT.as_secs(),
                 made.unwrap_or_default()
             )))
@@ -145,14 +154,14 @@ fn run(
 }
 
 /// Requests an administrator token from the node with this data directory. Requires write access to the directory.
-pub(crate) fn local_admin_token(folder: &Path) -> Option<String> {
-    let why = match send_local_command(&LocalCommand::Ticket, folder) {
+pub(crate) fn local_admin_token(dir: &Path) -> Option<String> {
+    let why = match send_local_command(&LocalCommand::Ticket, dir) {
         Ok(Some(LocalResponse::Done(lines))) => return lines.into_iter().next(),
         Ok(None) => format!(
             "data directory {}: no node is responding (use --data-dir to select a different directory)",
-            folder.display()
+            dir.display()
         ),
-        Err(why) if folder.is_dir() => why,
+        Err(why) if dir.is_dir() => why,
         // If the directory does not exist, the node probably runs on another machine.
         _ => return None,
     };
@@ -163,30 +172,30 @@ pub(crate) fn local_admin_token(folder: &Path) -> Option<String> {
 }
 
 /// Sends a request and returns the node's response; `None` on timeout.
-fn send_local_command(request: &LocalCommand, folder: &Path) -> Result<Option<LocalResponse>, String> {
-    if !folder.is_dir() {
+fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<LocalResponse>, String> {
+    if !dir.is_dir() {
         return Err(format!(
             "data directory {} not found; run this command on a node's host, with the node's settings (-e FILE or \
              --data-dir DIR)",
-            folder.display()
+            dir.display()
         ));
     }
-    let failed = |error: std::io::Error| format!("data directory {}: {error}", folder.display());
-    let begun = clock::now();
+    let failed = |error: std::io::Error| format!("data directory {}: {error}", dir.display());
+    let started = clock::now();
     // The lock is held until the response is read, so that a second command waits for the first.
     let _reserved = loop {
-        match local_command::try_lock(folder).map_err(failed)? {
+        match local_command::try_lock(dir).map_err(failed)? {
             Some(reserved) => break reserved,
-            None if begun.elapsed() >= RESPONSE_TIMEOUT => {
+            None if started.elapsed() >= RESPONSE_TIMEOUT => {
                 return Err("other commands are already waiting for this node; try again later".to_owned());
             }
             None => std::thread::sleep(POLL_INTERVAL),
         }
     };
-    request.submit(folder).map_err(failed)?;
-    let begun = clock::now();
-    while begun.elapsed() < RESPONSE_TIMEOUT {
-        if let Some(answer) = LocalResponse::take(folder).map_err(failed)? {
+    request.submit(dir).map_err(failed)?;
+    let started = clock::now();
+    while started.elapsed() < RESPONSE_TIMEOUT {
+        if let Some(answer) = LocalResponse::take(dir).map_err(failed)? {
             return Ok(Some(answer));
         }
         std::thread::sleep(POLL_INTERVAL);
@@ -195,17 +204,17 @@ fn send_local_command(request: &LocalCommand, folder: &Path) -> Result<Option<Lo
 }
 
 /// The hash of a password, and the password itself if it was generated here.
-fn password(from_input: bool, strong: bool) -> Result<(String, Option<String>), String> {
+fn read_or_generate_password(from_input: bool, strong: bool) -> Result<(String, Option<String>), String> {
     let (password, made) = if from_input {
         (read_password_from_stdin()?, None)
     } else {
-        let made = domain::access::encoded(&rand::random::<[u8; 15]>());
+        let made = domain::access::encode_base64(&rand::random::<[u8; 15]>());
         (made.clone(), Some(made))
     };
     if strong {
-        PasswordHash::check_new(&password).map_err(|error| error.to_string())?;
+        PasswordHash::check_password_strength(&password).map_err(|error| error.to_string())?;
     }
-    let hash = PasswordHash::of(&password).map_err(|error| error.to_string())?;
+    let hash = PasswordHash::from_password(&password).map_err(|error| error.to_string())?;
     Ok((hash.expose().to_owned(), made))
 }
 

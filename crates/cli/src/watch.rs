@@ -6,18 +6,18 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::config::unified_diff;
-use crate::output::one_line;
+use crate::output::sanitize_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{ChangeNotification, Client, ClientError, Instance, Key, Module, WatchConnection};
+use client::{ChangeNotification, Client, ClientError, ConnectionModule, Instance, Key, WatchConnection};
 use domain::model::address;
-use domain::model::{Md5, date_time};
+use domain::model::{Md5, format_date_time};
 use engine::{clock, terminal};
 
 /// Delay before reconnecting.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// A watched config or service, and the output of its changes.
-struct Target<'a, V> {
+struct WatchState<'a, V> {
     key: Key<'a>,
     json: bool,
     /// The last version read.
@@ -30,10 +30,10 @@ struct Target<'a, V> {
 
 trait WatchTarget {
     /// The kind of gRPC connection: for configs or for services.
-    const MODULE: Module;
+    const MODULE: ConnectionModule;
 
     /// Reads the current version and starts listening.
-    async fn begin(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure>;
+    async fn start_watching(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure>;
     /// Handles a notification.
     async fn handle_notification(
         &mut self,
@@ -46,9 +46,9 @@ trait WatchTarget {
 /// Prints changes until the command is interrupted or `count` changes were printed. Reconnects after a failure.
 async fn watch<'a, V>(mut context: Context, key: Key<'a>, count: Option<u64>) -> CommandResult
 where
-    Target<'a, V>: WatchTarget,
+    WatchState<'a, V>: WatchTarget,
 {
-    let mut watched = Target {
+    let mut watched = WatchState {
         key,
         json: context.json,
         known: None,
@@ -57,7 +57,7 @@ where
     };
     let (mut has_begun, mut was_away) = (false, false);
     loop {
-        match follow(&mut context.client, &mut watched, count, &mut has_begun).await {
+        match watch_until_disconnected(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
             Err(Failure::Client(ClientError::Unreachable(why))) if has_begun => {
                 terminal::print_error(format_args!("rnacos: {why}; retrying"));
@@ -71,17 +71,17 @@ where
     }
 }
 
-async fn follow<'a, V>(
+async fn watch_until_disconnected<'a, V>(
     client: &mut Client,
-    watched: &mut Target<'a, V>,
+    watched: &mut WatchState<'a, V>,
     count: Option<u64>,
     has_begun: &mut bool,
 ) -> Result<(), Failure>
 where
-    Target<'a, V>: WatchTarget,
+    WatchState<'a, V>: WatchTarget,
 {
-    let mut listening = client.listen(Target::<V>::MODULE).await?;
-    watched.begin(client, &mut listening).await?;
+    let mut listening = client.open_watch_connection(WatchState::<V>::MODULE).await?;
+    watched.start_watching(client, &mut listening).await?;
     *has_begun = true;
     while !watched.is_unread && count.is_none_or(|count| watched.shown < count) {
         let news = listening.next().await?;
@@ -90,8 +90,8 @@ where
     Ok(())
 }
 
-impl<V> Target<'_, V> {
-    fn show(&mut self, text: &str) -> Result<(), Failure> {
+impl<V> WatchState<'_, V> {
+    fn print_change(&mut self, text: &str) -> Result<(), Failure> {
         let is_read = terminal::print(text).map_err(|error| Failure::NotDone(error.to_string()))?;
         self.shown += 1;
         self.is_unread = !is_read;
@@ -99,8 +99,8 @@ impl<V> Target<'_, V> {
     }
 }
 
-fn now() -> String {
-    date_time(clock::wall_ms())
+fn format_current_time() -> String {
+    format_date_time(clock::wall_ms())
 }
 
 /// `rnacos config watch`
@@ -109,9 +109,13 @@ pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -
 }
 
 /// The content of the config; `None` if it does not exist.
-impl Target<'_, Option<String>> {
+impl WatchState<'_, Option<String>> {
     /// Reads the config and registers a listener. Repeats if the config changed in between.
-    async fn catch_up(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
+    async fn read_and_listen(
+        &mut self,
+        client: &mut Client,
+        on: &mut WatchConnection,
+    ) -> Result<(), Failure> {
         loop {
             let text = client.config(self.key).await?.map(|config| config.content);
             let md5 = text.as_ref().map(|text| Md5::of(text.as_bytes()).hex());
@@ -131,7 +135,10 @@ impl Target<'_, Option<String>> {
             return Ok(());
         }
         if self.json {
-            return self.show(&format!("{}\n", json!({"at": now(), "content": text})));
+            return self.print_change(&format!(
+                "{}\n",
+                json!({"at": format_current_time(), "content": text})
+            ));
         }
         let what = match (&before, &text) {
             (None, _) => "published",
@@ -139,15 +146,15 @@ impl Target<'_, Option<String>> {
             _ => "changed",
         };
         let difference = unified_diff(&before.unwrap_or_default(), &text.unwrap_or_default());
-        self.show(&format!("{} {what}\n{difference}", now()))
+        self.print_change(&format!("{} {what}\n{difference}", format_current_time()))
     }
 }
 
-impl WatchTarget for Target<'_, Option<String>> {
-    const MODULE: Module = Module::Config;
+impl WatchTarget for WatchState<'_, Option<String>> {
+    const MODULE: ConnectionModule = ConnectionModule::Config;
 
-    async fn begin(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
-        self.catch_up(client, on).await
+    async fn start_watching(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
+        self.read_and_listen(client, on).await
     }
 
     async fn handle_notification(
@@ -156,7 +163,7 @@ impl WatchTarget for Target<'_, Option<String>> {
         client: &mut Client,
         on: &mut WatchConnection,
     ) -> Result<(), Failure> {
-        self.catch_up(client, on).await
+        self.read_and_listen(client, on).await
     }
 }
 
@@ -165,7 +172,7 @@ pub(super) async fn service(context: Context, key: Key<'_>, count: Option<u64>) 
     watch::<Vec<Instance>>(context, key, count).await
 }
 
-impl Target<'_, Vec<Instance>> {
+impl WatchState<'_, Vec<Instance>> {
     fn update(&mut self, now_there: Vec<Instance>) -> Result<(), Failure> {
         let Some(before) = self.known.replace(now_there.clone()) else {
             return Ok(());
@@ -175,18 +182,21 @@ impl Target<'_, Vec<Instance>> {
             return Ok(());
         }
         if self.json {
-            return self.show(&format!("{}\n", json!({"at": now(), "instances": now_there})));
+            return self.print_change(&format!(
+                "{}\n",
+                json!({"at": format_current_time(), "instances": now_there})
+            ));
         }
-        let at = now();
-        let lines = lines.iter().map(|line| format!("{at} {}\n", one_line(line)));
-        self.show(&lines.collect::<String>())
+        let at = format_current_time();
+        let lines = lines.iter().map(|line| format!("{at} {}\n", sanitize_line(line)));
+        self.print_change(&lines.collect::<String>())
     }
 }
 
-impl WatchTarget for Target<'_, Vec<Instance>> {
-    const MODULE: Module = Module::Naming;
+impl WatchTarget for WatchState<'_, Vec<Instance>> {
+    const MODULE: ConnectionModule = ConnectionModule::Naming;
 
-    async fn begin(&mut self, _: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
+    async fn start_watching(&mut self, _: &mut Client, on: &mut WatchConnection) -> Result<(), Failure> {
         let found = on.watch_service(self.key).await?;
         self.update(found)
     }
@@ -208,8 +218,13 @@ impl WatchTarget for Target<'_, Vec<Instance>> {
 fn instance_diff_lines(before: &[Instance], after: &[Instance]) -> Vec<String> {
     let by_place = |all: &[Instance]| -> BTreeMap<(String, String), Instance> {
         let all = all.iter().cloned();
-        all.map(|it| ((address::join(&it.ip, &it.port), it.cluster.clone()), it))
-            .collect()
+        all.map(|it| {
+            (
+                (address::join_host_port(&it.ip, &it.port), it.cluster.clone()),
+                it,
+            )
+        })
+        .collect()
     };
     let (mut before, after) = (by_place(before), by_place(after));
     let mut lines = Vec::new();

@@ -9,7 +9,7 @@ use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::settings::Settings;
 
-const PATH: &str = "/v3/console/rnacos/webhooks";
+const WEBHOOKS_API_PATH: &str = "/v3/console/rnacos/webhooks";
 
 pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> CommandResult {
     let open = |server: &Server| Context::open(server, settings);
@@ -39,8 +39,8 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             let given = more
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value?.to_owned())));
-            let params = given.chain(fields(change)).collect();
-            write(
+            let params = given.chain(request_params(change)).collect();
+            send_webhook_change(
                 check_filter_namespace(open(server)?, change).await?,
                 Method::PUT,
                 *number,
@@ -54,22 +54,28 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             let mut context = open(server)?;
             context.confirm_write(&format!("resume deliveries to webhook {number}"))?;
             let params = [("number", &*number.to_string()), ("skip", &skip.to_string())];
-            let path = format!("{PATH}/resume");
-            context.client.own(Method::POST, &path, &params).await?;
-            let all = context.client.own(Method::GET, PATH, &[]).await?;
+            let path = format!("{WEBHOOKS_API_PATH}/resume");
+            context
+                .client
+                .request_extension(Method::POST, &path, &params)
+                .await?;
+            let all = context
+                .client
+                .request_extension(Method::GET, WEBHOOKS_API_PATH, &[])
+                .await?;
             let mut all = all.as_array().into_iter().flatten();
             if all.any(|hook| hook["number"] == *number && hook["isOn"] == false) {
                 return Err(Failure::NotDone(format!(
                     "webhook {number} is disabled; enable it with `rnacos webhook set {number} --on true`"
                 )));
             }
-            Ok(Output::done(
+            Ok(Output::success(
                 context.json,
                 format!("resumed deliveries to webhook {number}"),
             ))
         }
         WebhookCommand::Rm { number, server } => {
-            write(open(server)?, Method::DELETE, *number, Vec::new(), "deleted").await
+            send_webhook_change(open(server)?, Method::DELETE, *number, Vec::new(), "deleted").await
         }
     }
 }
@@ -77,11 +83,11 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
 /// Checks the namespace of a filter, unless it is a pattern.
 async fn check_filter_namespace(context: Context, change: &HookArguments) -> Result<Context, Failure> {
     let id = change.of_namespace.as_deref().filter(|id| !id.contains('*'));
-    context.in_namespaces(id.as_slice()).await
+    context.check_namespaces(id.as_slice()).await
 }
 
 /// Returns the request parameters for the arguments that were given.
-fn fields(change: &HookArguments) -> Vec<(&'static str, String)> {
+fn request_params(change: &HookArguments) -> Vec<(&'static str, String)> {
     let HookArguments {
         name,
         form,
@@ -110,12 +116,15 @@ fn fields(change: &HookArguments) -> Vec<(&'static str, String)> {
     fields
 }
 
-fn borrowed<'a>(params: &'a [(&'static str, String)]) -> Vec<(&'a str, &'a str)> {
+fn borrow_params<'a>(params: &'a [(&'static str, String)]) -> Vec<(&'a str, &'a str)> {
     params.iter().map(|(name, value)| (*name, &**value)).collect()
 }
 
 async fn list(mut context: Context) -> CommandResult {
-    let found = context.client.own(Method::GET, PATH, &[]).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, WEBHOOKS_API_PATH, &[])
+        .await?;
     let rows = found.as_array().into_iter().flatten().map(|one| {
         let is = |name: &str| one[name].as_bool().unwrap_or_default();
         let state = match (is("isOn"), is("isStopped"), &*field(one, "error")) {
@@ -139,8 +148,11 @@ async fn list(mut context: Context) -> CommandResult {
 
 async fn add(mut context: Context, url: &str, change: &HookArguments) -> CommandResult {
     context.confirm_write("add a webhook")?;
-    let params = [vec![("url", url.to_owned())], fields(change)].concat();
-    let made = context.client.own(Method::POST, PATH, &borrowed(&params)).await?;
+    let params = [vec![("url", url.to_owned())], request_params(change)].concat();
+    let made = context
+        .client
+        .request_extension(Method::POST, WEBHOOKS_API_PATH, &borrow_params(&params))
+        .await?;
     if context.json {
         return Ok(Output::json(&made));
     }
@@ -151,7 +163,7 @@ async fn add(mut context: Context, url: &str, change: &HookArguments) -> Command
     Ok(Output::text(done))
 }
 
-async fn write(
+async fn send_webhook_change(
     mut context: Context,
     verb: Method,
     number: u32,
@@ -165,16 +177,19 @@ async fn write(
     };
     context.confirm_write(&format!("{action} webhook {number}"))?;
     params.push(("number", number.to_string()));
-    context.client.own(verb, PATH, &borrowed(&params)).await?;
-    Ok(Output::done(context.json, format!("{done} webhook {number}")))
+    context
+        .client
+        .request_extension(verb, WEBHOOKS_API_PATH, &borrow_params(&params))
+        .await?;
+    Ok(Output::success(context.json, format!("{done} webhook {number}")))
 }
 
 async fn test(mut context: Context, number: u32) -> CommandResult {
     let number = number.to_string();
-    let path = format!("{PATH}/test");
+    let path = format!("{WEBHOOKS_API_PATH}/test");
     let answered = context
         .client
-        .own(Method::POST, &path, &[("number", &number)])
+        .request_extension(Method::POST, &path, &[("number", &number)])
         .await?;
     if answered["isAccepted"].as_bool() != Some(true) {
         let why = answered["error"].as_str().unwrap_or_default();
@@ -182,5 +197,5 @@ async fn test(mut context: Context, number: u32) -> CommandResult {
             "failed to deliver the test message: {why}"
         )));
     }
-    Ok(Output::done(context.json, "delivered the test message"))
+    Ok(Output::success(context.json, "delivered the test message"))
 }

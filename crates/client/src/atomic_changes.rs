@@ -47,11 +47,11 @@ impl<'a> ConfigChange<'a> {
     }
 
     /// The change as JSON, with the field names of a publish request.
-    pub(super) fn json(&self) -> Value {
+    pub(super) fn to_json(&self) -> Value {
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
         if let Some(new) = &self.new {
             fields.push(("content", new.content));
-            fields.extend(new.attributes.fields("configTags"));
+            fields.extend(new.attributes.form_fields("configTags"));
         }
         match self.condition {
             Condition::Any => {}
@@ -82,7 +82,7 @@ impl Client {
         if self.is_old {
             return Ok(false);
         }
-        let changes = Value::from_iter(changes.iter().map(ConfigChange::json)).to_string();
+        let changes = Value::from_iter(changes.iter().map(ConfigChange::to_json)).to_string();
         let mut params = vec![("namespaceId", namespace), ("changes", changes.as_str())];
         if !message.is_empty() {
             params.push(("changeMessage", message));
@@ -93,11 +93,11 @@ impl Client {
             params: &params,
             headers: &[],
         };
-        let answer = self.transport.ask(asked).await?;
+        let answer = self.transport.send_api_request(asked).await?;
         if is_route_unsupported(&answer) {
             return Ok(false);
         }
-        Ok(self.data(&answer)?.is_some())
+        Ok(self.parse_v3_data(&answer)?.is_some())
     }
 }
 
@@ -110,6 +110,6 @@ pub(super) fn is_route_unsupported(answer: &HttpResponse) -> bool {
         StatusCode::NOT_IMPLEMENTED,
     ];
     let is_too_early =
-        answer.status == StatusCode::SERVICE_UNAVAILABLE && answer.text().contains("feature level");
+        answer.status == StatusCode::SERVICE_UNAVAILABLE && answer.body_text().contains("feature level");
     refused.contains(&answer.status) || answer.headers.contains_key(ALLOW) || is_too_early
 }

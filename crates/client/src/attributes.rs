@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::text;
+use super::first_field_as_string;
 use domain::model;
 use domain::model::ConfigType;
 
@@ -68,7 +68,7 @@ impl From<&model::Attributes> for Attributes {
 
 impl Attributes {
     /// Converts the attributes to the form that rnacos stores. A missing type is inferred from the Data ID.
-    pub fn stored(&self, data_id: &str) -> model::Attributes {
+    pub fn to_stored_attributes(&self, data_id: &str) -> model::Attributes {
         let Attributes {
             kind,
             description,
@@ -96,31 +96,32 @@ impl Attributes {
     }
 
     /// Parses the attributes from an API v3 or v1 response.
-    pub(super) fn of(row: &Value) -> Attributes {
+    pub(super) fn from_api_row(row: &Value) -> Attributes {
         Attributes {
-            kind: text(row, &["type"]),
-            description: text(row, &["desc"]),
-            app: text(row, &["appName"]),
-            tags: text(row, &["configTags"]),
-            purpose: text(row, &["use"]),
-            effect: text(row, &["effect"]),
-            schema: text(row, &["schema"]),
-            encrypted_data_key: Some(text(row, &["encryptedDataKey"])),
+            kind: first_field_as_string(row, &["type"]),
+            description: first_field_as_string(row, &["desc"]),
+            app: first_field_as_string(row, &["appName"]),
+            tags: first_field_as_string(row, &["configTags"]),
+            purpose: first_field_as_string(row, &["use"]),
+            effect: first_field_as_string(row, &["effect"]),
+            schema: first_field_as_string(row, &["schema"]),
+            encrypted_data_key: Some(first_field_as_string(row, &["encryptedDataKey"])),
         }
     }
 
     /// Reads the attributes of a version in the history. Nacos and older versions of this server have some of them only in
     /// `extInfo`, or not at all.
-    pub(super) fn of_version(row: &Value) -> Attributes {
-        let more = serde_json::from_str::<Value>(&text(row, &["extInfo"])).unwrap_or_default();
-        let either = |name: &str, name_in_more: &str| match text(row, &[name]) {
-            value if value.is_empty() => text(&more, &[name_in_more]),
+    pub(super) fn from_history_row(row: &Value) -> Attributes {
+        let more =
+            serde_json::from_str::<Value>(&first_field_as_string(row, &["extInfo"])).unwrap_or_default();
+        let either = |name: &str, name_in_more: &str| match first_field_as_string(row, &[name]) {
+            value if value.is_empty() => first_field_as_string(&more, &[name_in_more]),
             value => value,
         };
         Attributes {
             kind: either("type", "type"),
             description: either("desc", "c_desc"),
-            app: text(row, &["appName"]),
+            app: first_field_as_string(row, &["appName"]),
             tags: either("configTags", "config_tags"),
             purpose: either("use", "c_use"),
             effect: either("effect", "effect"),
@@ -128,12 +129,12 @@ impl Attributes {
             encrypted_data_key: row
                 .get("encryptedDataKey")
                 .is_some()
-                .then(|| text(row, &["encryptedDataKey"])),
+                .then(|| first_field_as_string(row, &["encryptedDataKey"])),
         }
     }
 
     /// The non-empty form fields of a publish request. Only the name of the tags field depends on the API version.
-    pub(super) fn fields(&self, tags_name: &'static str) -> Vec<(&'static str, &str)> {
+    pub(super) fn form_fields(&self, tags_name: &'static str) -> Vec<(&'static str, &str)> {
         let Attributes {
             kind,
             description,
@@ -161,7 +162,7 @@ impl Attributes {
     /// Fills unset attributes from `other`, so that a copy transfers the attributes of its source without deleting the
     /// description or tags of its target. An empty data key counts as set, because the key belongs to the content.
     #[must_use]
-    pub fn or(self, other: &Attributes) -> Attributes {
+    pub fn with_fallback(self, other: &Attributes) -> Attributes {
         let Attributes {
             kind,
             description,

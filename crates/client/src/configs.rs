@@ -4,10 +4,11 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::limits::KeyRoute;
+use super::limits::DataKeyTransport;
 use super::transport::ApiRequest;
 use super::{
-    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, Key, Result, is_cipher, text,
+    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, Key, Result, first_field_as_string,
+    is_cipher_data_id,
 };
 use domain::model::Md5;
 
@@ -52,7 +53,7 @@ pub enum Condition<'a> {
 
 impl Condition<'_> {
     /// The value of the `casMd5` header. Nacos accepts it only as a header.
-    fn header(&self) -> Option<&str> {
+    fn cas_md5_header(&self) -> Option<&str> {
         match self {
             Condition::Any => None,
             Condition::Md5(md5) => Some(md5),
@@ -60,7 +61,7 @@ impl Condition<'_> {
         }
     }
 
-    fn allows(&self, there: Option<&Config>) -> bool {
+    fn is_satisfied_by(&self, there: Option<&Config>) -> bool {
         match self {
             Condition::Any => true,
             Condition::Md5(md5) => there.is_some_and(|there| there.md5 == *md5),
@@ -82,7 +83,7 @@ pub struct NewConfig<'a> {
     pub condition: Condition<'a>,
 }
 
-pub(super) fn modern<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v3_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -90,7 +91,7 @@ pub(super) fn modern<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static 
     ]
 }
 
-pub(super) fn old<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v1_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
     // Nacos 1 and 2 use an empty ID for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
@@ -103,7 +104,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn config(&mut self, key: Key<'_>) -> Result<Option<Config>> {
         let found = match self
-            .modern(Method::GET, "/v3/admin/cs/config", &modern(key))
+            .request_v3(Method::GET, "/v3/admin/cs/config", &v3_config_params(key))
             .await
         {
             Ok(found) => found,
@@ -113,13 +114,13 @@ impl Client {
         if let Some(found) = found {
             return Ok(found.is_object().then(|| parse_config(&found)));
         }
-        let params = [old(key), vec![("show", "all")]].concat();
-        let answer = match self.old(Method::GET, "/v1/cs/configs", &params).await {
+        let params = [v1_config_params(key), vec![("show", "all")]].concat();
+        let answer = match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
             Ok(answer) => answer,
             Err(ClientError::NotFound(_)) => return Ok(None),
             Err(error) => return Err(error),
         };
-        Ok(if is_content(&answer) {
+        Ok(if is_raw_content_response(&answer) {
             Some(config_from_content(&answer))
         } else {
             let found = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
@@ -133,10 +134,10 @@ impl Client {
     /// [`ClientError::Conflict`] if the current version is not the expected one. Also fails if the server rejects the
     /// request or does not respond.
     pub async fn publish(&mut self, key: Key<'_>, new: NewConfig<'_>) -> Result<()> {
-        let condition = new.condition.header().map(|md5| ("casMd5", md5));
+        let condition = new.condition.cas_md5_header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
             params.push(("content", new.content));
-            params.extend(new.attributes.fields(tags_name));
+            params.extend(new.attributes.form_fields(tags_name));
             if !new.message.is_empty() {
                 params.push(("changeMessage", new.message));
             }
@@ -144,9 +145,9 @@ impl Client {
         };
         // Attributes that another server accepted may exceed the length limits of a regular publish; `copy` marks them
         // as copied.
-        let params = [with(modern(key), "configTags"), vec![("copy", "true")]].concat();
+        let params = [with(v3_config_params(key), "configTags"), vec![("copy", "true")]].concat();
         let done = self
-            .request_v3_with(ApiRequest {
+            .send_v3_request(ApiRequest {
                 verb: &Method::POST,
                 path: "/v3/admin/cs/config",
                 params: &params,
@@ -158,27 +159,29 @@ impl Client {
         }
         // r-nacos and Nacos before 2.3 do not support conditional publishing. Checking here narrows the window in which
         // a concurrent change could be overwritten.
-        self.check(key, new.condition).await?;
+        self.check_precondition(key, new.condition).await?;
         if self.needs_grpc(new.attributes).await? {
-            let fields = new.attributes.fields("config_tags");
+            let fields = new.attributes.form_fields("config_tags");
             return self.publish_over_grpc(key, new.content, &fields).await;
         }
         let published = self
-            .request_v1_with(ApiRequest {
+            .send_v1_request(ApiRequest {
                 verb: &Method::POST,
                 path: "/v1/cs/configs",
-                params: &with(old(key), "config_tags"),
+                params: &with(v1_config_params(key), "config_tags"),
                 headers: condition.as_slice(),
             })
             .await;
         let refused = match published {
-            Ok(answer) if answer.text() == "true" => return Ok(()),
-            Ok(answer) => ClientError::Refused(format!("failed to publish the config: {}", answer.text())),
+            Ok(answer) if answer.body_text() == "true" => return Ok(()),
+            Ok(answer) => {
+                ClientError::Refused(format!("failed to publish the config: {}", answer.body_text()))
+            }
             Err(error @ ClientError::Refused(_)) => error,
             Err(error) => return Err(error),
         };
         // The error response does not say whether the precondition failed.
-        self.check(key, new.condition).await?;
+        self.check_precondition(key, new.condition).await?;
         Err(refused)
     }
 
@@ -187,16 +190,16 @@ impl Client {
         if !attributes.is_encrypted() {
             return Ok(false);
         }
-        match self.key_route().await? {
-            KeyRoute::Http => Ok(false),
-            KeyRoute::Grpc => Ok(true),
-            KeyRoute::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED.to_owned())),
+        match self.data_key_transport().await? {
+            DataKeyTransport::Http => Ok(false),
+            DataKeyTransport::Grpc => Ok(true),
+            DataKeyTransport::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED.to_owned())),
         }
     }
 
     /// Checks that the current version meets the precondition.
-    async fn check(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
-        if condition == Condition::Any || condition.allows(self.config(key).await?.as_ref()) {
+    async fn check_precondition(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
+        if condition == Condition::Any || condition.is_satisfied_by(self.config(key).await?.as_ref()) {
             return Ok(());
         }
         Err(ClientError::Conflict(
@@ -210,12 +213,12 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn delete_config(&mut self, key: Key<'_>) -> Result<()> {
         let done = self
-            .modern(Method::DELETE, "/v3/admin/cs/config", &modern(key))
+            .request_v3(Method::DELETE, "/v3/admin/cs/config", &v3_config_params(key))
             .await?;
         let done = match done {
             Some(done) => done,
             None => {
-                self.request_v1_json(Method::DELETE, "/v1/cs/configs", &old(key))
+                self.request_v1_json(Method::DELETE, "/v1/cs/configs", &v1_config_params(key))
                     .await?
             }
         };
@@ -233,13 +236,14 @@ pub(super) fn require_true(answer: &Value, otherwise: &str) -> Result<()> {
 
 /// Parses a config with its attributes from an API v3 or v1 response.
 pub(super) fn parse_config(found: &Value) -> Config {
-    let content = text(found, &["content"]);
-    let md5 = match text(found, &["md5"]) {
+    let content = first_field_as_string(found, &["content"]);
+    let md5 = match first_field_as_string(found, &["md5"]) {
         md5 if md5.is_empty() => Md5::of(content.as_bytes()).to_string(),
         md5 => md5,
     };
-    let mut attributes = Attributes::of(found);
-    let may_be_encrypted = attributes.is_encrypted() || is_cipher(&text(found, &["dataId"]));
+    let mut attributes = Attributes::from_api_row(found);
+    let may_be_encrypted =
+        attributes.is_encrypted() || is_cipher_data_id(&first_field_as_string(found, &["dataId"]));
     let is_decrypted = may_be_encrypted && md5 != Md5::of(content.as_bytes()).to_string();
     if is_decrypted {
         // The server encrypts the content again when it is published without a data key.
@@ -254,7 +258,7 @@ pub(super) fn parse_config(found: &Value) -> Config {
 }
 
 /// r-nacos always responds with the bare content and its MD5.
-fn is_content(answer: &HttpResponse) -> bool {
+fn is_raw_content_response(answer: &HttpResponse) -> bool {
     answer.headers.contains_key("content-md5")
 }
 

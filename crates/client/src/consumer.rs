@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use http::Method;
 use serde_json::Value;
 
-use super::configs::{modern, old};
-use super::{Client, ClientError, FullInstance, Key, Product, Result, text};
+use super::configs::{v1_config_params, v3_config_params};
+use super::{Client, ClientError, FullInstance, Key, Product, Result, first_field_as_string};
 use domain::model::Md5;
 
 /// A config as an application receives it.
@@ -45,13 +45,15 @@ impl Client {
                     ("serviceName", name),
                     ("clusterName", &clusters),
                 ];
-                self.modern(Method::GET, "/v3/client/ns/instance/list", &params)
+                self.request_v3(Method::GET, "/v3/client/ns/instance/list", &params)
                     .await?
             }
             Err(error) => return Err(error),
         };
         let hosts = hosts.as_ref().and_then(Value::as_array).into_iter().flatten();
-        Ok(hosts.map(|row| FullInstance::of(group, name, "", row)).collect())
+        Ok(hosts
+            .map(|row| FullInstance::from_api_row(group, name, "", row))
+            .collect())
     }
 
     /// The config that an application on this machine receives.
@@ -59,13 +61,13 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn consume_config(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
-        match self.consume_existing(key).await {
+        match self.consume_existing_config(key).await {
             Err(ClientError::NotFound(_)) => Ok(ConsumedConfig::Missing),
             found => found,
         }
     }
 
-    async fn consume_existing(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
+    async fn consume_existing_config(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
         let of = |is_variant: bool, content: &[u8], named: &str| {
             let md5 = Md5::of(content);
             match is_variant {
@@ -74,13 +76,22 @@ impl Client {
             }
         };
         if let Some(found) = self
-            .modern(Method::GET, "/v3/client/cs/config", &modern(key))
+            .request_v3(Method::GET, "/v3/client/cs/config", &v3_config_params(key))
             .await?
         {
-            let (content, md5) = (text(&found, &["content"]), text(&found, &["md5"]));
-            return Ok(of(text(&found, &["beta"]) == "true", content.as_bytes(), &md5));
+            let (content, md5) = (
+                first_field_as_string(&found, &["content"]),
+                first_field_as_string(&found, &["md5"]),
+            );
+            return Ok(of(
+                first_field_as_string(&found, &["beta"]) == "true",
+                content.as_bytes(),
+                &md5,
+            ));
         }
-        let answer = self.old(Method::GET, "/v1/cs/configs", &old(key)).await?;
+        let answer = self
+            .request_v1(Method::GET, "/v1/cs/configs", &v1_config_params(key))
+            .await?;
         let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
         let md5 = header("content-md5").unwrap_or_default();
         Ok(of(header("isbeta") == Some("true"), &answer.body, md5))

@@ -3,12 +3,12 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use super::configs::{modern, old};
-use super::{Client, ClientError, Config, Key, Result, rows, text};
+use super::configs::{v1_config_params, v3_config_params};
+use super::{Client, ClientError, Config, Key, Result, first_field_as_string, page_rows_and_total};
 
 /// A gray version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Variant {
+pub struct RemoteGrayVersion {
     /// Name of the gray version.
     pub name: String,
     /// The rule as JSON: `type`, `version`, `expr` and `priority`.
@@ -17,20 +17,20 @@ pub struct Variant {
     pub config: Config,
 }
 
-fn variant(row: &Value) -> Option<Variant> {
+fn parse_gray_version(row: &Value) -> Option<RemoteGrayVersion> {
     let config = super::configs::parse_config(row);
     let rule = match row.get("grayRule")? {
         Value::String(text) => serde_json::from_str(text).ok()?,
         rule => rule.clone(),
     };
-    let name = text(row, &["grayName"]);
-    (!name.is_empty()).then_some(Variant { name, rule, config })
+    let name = first_field_as_string(row, &["grayName"]);
+    (!name.is_empty()).then_some(RemoteGrayVersion { name, rule, config })
 }
 
 /// Parses a beta version from an API v1 response.
-fn beta(row: &Value) -> Option<Variant> {
-    let addresses = text(row, &["betaIps"]);
-    (!addresses.is_empty()).then(|| Variant {
+fn parse_beta_version(row: &Value) -> Option<RemoteGrayVersion> {
+    let addresses = first_field_as_string(row, &["betaIps"]);
+    (!addresses.is_empty()).then(|| RemoteGrayVersion {
         name: "beta".to_owned(),
         rule: json!({"type": "beta", "version": "1.0.0", "expr": addresses, "priority": i32::MAX}),
         config: super::configs::parse_config(row),
@@ -49,7 +49,7 @@ pub enum AccessList {
 }
 
 impl AccessList {
-    fn paths(self) -> (&'static str, &'static str) {
+    fn v3_and_v1_paths(self) -> (&'static str, &'static str) {
         match self {
             AccessList::Users => ("/v3/auth/user/list", "/v1/auth/users"),
             AccessList::Roles => ("/v3/auth/role/list", "/v1/auth/roles"),
@@ -63,11 +63,13 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn variants(&mut self, key: Key<'_>) -> Result<Vec<Variant>> {
+    pub async fn list_gray_versions(&mut self, key: Key<'_>) -> Result<Vec<RemoteGrayVersion>> {
         for path in ["/v3/admin/cs/config/gray", "/v3/admin/cs/config/beta"] {
-            match self.modern(Method::GET, path, &modern(key)).await {
-                Ok(Some(Value::Array(rows))) => return Ok(rows.iter().filter_map(variant).collect()),
-                Ok(Some(row)) => return Ok(variant(&row).into_iter().collect()),
+            match self.request_v3(Method::GET, path, &v3_config_params(key)).await {
+                Ok(Some(Value::Array(rows))) => {
+                    return Ok(rows.iter().filter_map(parse_gray_version).collect());
+                }
+                Ok(Some(row)) => return Ok(parse_gray_version(&row).into_iter().collect()),
                 Ok(None) => break,
                 Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
                 // Not every version of API v3 has both routes, and Nacos requires a name for the first.
@@ -82,15 +84,19 @@ impl Client {
         if !self.is_old {
             return Ok(Vec::new());
         }
-        let params = [old(key), vec![("beta", "true")]].concat();
-        match self.old(Method::GET, "/v1/cs/configs", &params).await {
+        let params = [v1_config_params(key), vec![("beta", "true")]].concat();
+        match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
             Ok(answer) => {
                 let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
                 // Nacos 1 and 2 report a failure only in the body.
                 if body["code"] == 500 {
-                    return Err(ClientError::Refused(text(&body, &["message"])));
+                    return Err(ClientError::Refused(first_field_as_string(&body, &["message"])));
                 }
-                Ok(body.get("data").and_then(beta).into_iter().collect())
+                Ok(body
+                    .get("data")
+                    .and_then(parse_beta_version)
+                    .into_iter()
+                    .collect())
             }
             Err(ClientError::NotFound(_)) => Ok(Vec::new()),
             Err(error) => Err(error),
@@ -102,7 +108,7 @@ impl Client {
     /// # Errors
     /// The server does not have the list, rejects the request or does not respond.
     pub async fn access_list(&mut self, list: AccessList) -> Result<Vec<Value>> {
-        let (modern, old) = list.paths();
+        let (modern, old) = list.v3_and_v1_paths();
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -111,11 +117,11 @@ impl Client {
                 ("pageNo", number.as_str()),
                 ("pageSize", "500"),
             ];
-            let answer = match self.modern(Method::GET, modern, &params).await? {
+            let answer = match self.request_v3(Method::GET, modern, &params).await? {
                 Some(answer) => answer,
                 None => self.request_v1_json(Method::GET, old, &params).await?,
             };
-            let (mut items, total) = rows(&answer);
+            let (mut items, total) = page_rows_and_total(&answer);
             let is_last = items.is_empty();
             found.append(&mut items);
             if is_last || found.len() as u64 >= total {

@@ -8,22 +8,22 @@ use std::time::Duration;
 use http::Method;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQueryResponse};
 
-use super::configs::modern;
+use super::configs::v3_config_params;
 use super::{
-    Client, ClientError, Config, FOLLOWER, Key, Module, Result, WatchConnection, broken, error_responses,
-    text,
+    Client, ClientError, Config, ConnectionModule, Key, Result, SYNC_CLIENT_VERSION, WatchConnection,
+    error_responses, first_field_as_string, grpc_connection_error,
 };
 use domain::model::Md5;
 
 /// Delay before an unresponsive gRPC port is tried again. Each attempt may take seconds.
 const GRPC_RETRY_DELAY: Duration = Duration::from_mins(1);
 /// Number of attempts to fetch the ciphertext. New content reaches the SDK routes slightly later than the admin API.
-const ATTEMPTS: u32 = 5;
+const CIPHERTEXT_FETCH_ATTEMPTS: u32 = 5;
 /// Delay between attempts to fetch the ciphertext.
-const PAUSE: Duration = Duration::from_millis(200);
+const CIPHERTEXT_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Whether Nacos and its SDKs encrypt the config with this Data ID when an encryption plugin is installed.
-pub fn is_cipher(data_id: &str) -> bool {
+pub fn is_cipher_data_id(data_id: &str) -> bool {
     data_id.starts_with("cipher-")
 }
 
@@ -42,7 +42,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
     /// since it was read.
-    pub async fn encrypted(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
+    pub async fn with_ciphertext(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
         if !config.is_decrypted {
             return Ok(config);
         }
@@ -51,8 +51,8 @@ impl Client {
                 "Nacos returns this config only in decrypted form ({why})"
             ))
         };
-        for _ in 0..ATTEMPTS {
-            let served = match self.served(key).await {
+        for _ in 0..CIPHERTEXT_FETCH_ATTEMPTS {
+            let served = match self.fetch_served_config(key).await {
                 Ok(served) => served,
                 Err(ClientError::NotFound(_)) => ServedConfig::default(),
                 Err(error @ ClientError::Unreachable(_)) if !self.is_old => return Err(error),
@@ -67,20 +67,20 @@ impl Client {
             if served.is_beta {
                 return Err(withheld(&"SDKs on this host receive its beta version"));
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(CIPHERTEXT_RETRY_DELAY).await;
         }
         Err(ClientError::Conflict(
             "the config was modified concurrently".to_owned(),
         ))
     }
 
-    async fn served(&mut self, key: Key<'_>) -> Result<ServedConfig> {
+    async fn fetch_served_config(&mut self, key: Key<'_>) -> Result<ServedConfig> {
         let path = "/v3/client/cs/config";
-        if let Some(found) = self.modern(Method::GET, path, &modern(key)).await? {
+        if let Some(found) = self.request_v3(Method::GET, path, &v3_config_params(key)).await? {
             return Ok(ServedConfig {
-                content: text(&found, &["content"]),
-                key: text(&found, &["encryptedDataKey"]),
-                is_beta: text(&found, &["beta"]) == "true",
+                content: first_field_as_string(&found, &["content"]),
+                key: first_field_as_string(&found, &["encryptedDataKey"]),
+                is_beta: first_field_as_string(&found, &["beta"]) == "true",
             });
         }
         let request = ConfigQueryRequest {
@@ -90,8 +90,8 @@ impl Client {
             ..ConfigQueryRequest::default()
         };
         let connection = self.connect().await?;
-        let answer = connection.request_sender().ask(&request).await?;
-        let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| broken(&error))?;
+        let answer = connection.request_sender().send_grpc_request(&request).await?;
+        let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| grpc_connection_error(&error))?;
         Ok(ServedConfig {
             content: answer.content.unwrap_or_default().into_owned(),
             key: answer.encrypted_data_key.unwrap_or_default().into_owned(),
@@ -123,7 +123,7 @@ impl Client {
                 "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
             ))
         })?;
-        match connection.request_sender().ask(&request).await {
+        match connection.request_sender().send_grpc_request(&request).await {
             Err(ClientError::Refused(why)) => {
                 Err(ClientError::Refused(error_responses::readable_message(&why)))
             }
@@ -143,7 +143,8 @@ impl Client {
         {
             return Err(error.clone());
         }
-        let connection = Box::pin(self.listen_as(FOLLOWER, Module::Config)).await;
+        let connection =
+            Box::pin(self.open_named_watch_connection(SYNC_CLIENT_VERSION, ConnectionModule::Config)).await;
         self.grpc_failure = connection
             .as_ref()
             .err()

@@ -4,23 +4,23 @@
 
 use serde_json::Value;
 
-use super::{ClientError, HttpResponse, text};
+use super::{ClientError, HttpResponse, first_field_as_string};
 
 /// API v3 code for an item that does not exist.
 const NOT_FOUND: i64 = 20_004;
 /// API v3 code for an MD5 mismatch.
 const CONFLICT: i64 = 20_005;
 /// API v3 code for a service that does not exist. It is sent with status 400.
-const NO_SERVICE: i64 = 21_008;
+const SERVICE_NOT_FOUND_CODE: i64 = 21_008;
 /// Maximum length of server-provided text in a message, in characters.
-const TEXT_MAX: usize = 10_000;
+const SERVER_MESSAGE_CHARS_MAX: usize = 10_000;
 
 /// Size of the largest form that Nacos reads with its default settings, in bytes.
 pub(super) const NACOS_FORM_BYTES_MAX: usize = 2 << 20;
 
 /// The error for a request with these parameters. Tomcat drops an oversized form, and Nacos then reports a missing
 /// parameter.
-pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientError {
+pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]) -> ClientError {
     let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
     match error {
         // Escaping triples the size at most.
@@ -34,8 +34,8 @@ pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientErro
 }
 
 /// The reason for a failed login.
-pub(super) fn of_login(answer: &HttpResponse) -> String {
-    match of_response(answer).to_string() {
+pub(super) fn login_failure_reason(answer: &HttpResponse) -> String {
+    match error_from_response(answer).to_string() {
         // Nacos also returns this for a wrong password.
         why if why == "user not found!" || why == "unknown user!" => "wrong user name or password".to_owned(),
         why => why,
@@ -43,32 +43,32 @@ pub(super) fn of_login(answer: &HttpResponse) -> String {
 }
 
 /// The error for a response without an API v3 code.
-pub(super) fn of_response(answer: &HttpResponse) -> ClientError {
+pub(super) fn error_from_response(answer: &HttpResponse) -> ClientError {
     let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
-    let told = match text(&body, &["message"]) {
+    let reported = match first_field_as_string(&body, &["message"]) {
         message if message == "No message available" => String::new(),
         // In this case, Spring's error page contains only the status.
         message if message.is_empty() && body.get("timestamp").is_some() => String::new(),
-        message if message.is_empty() => answer.text(),
+        message if message.is_empty() => answer.body_text(),
         message => message,
     };
-    of_text(answer, None, &told)
+    error_from_message(answer, None, &reported)
 }
 
 /// The error for an API v3 response.
-pub(super) fn of_code(answer: &HttpResponse, code: i64, body: &Value) -> ClientError {
+pub(super) fn error_from_v3_code(answer: &HttpResponse, code: i64, body: &Value) -> ClientError {
     let part = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
-    let told = match (part("message"), part("data")) {
+    let reported = match (part("message"), part("data")) {
         (message, "") => message.to_owned(),
         ("", data) => data.to_owned(),
         (message, data) => format!("{message}: {data}"),
     };
-    of_text(answer, Some(code), &told)
+    error_from_message(answer, Some(code), &reported)
 }
 
-fn of_text(answer: &HttpResponse, code: Option<i64>, told: &str) -> ClientError {
+fn error_from_message(answer: &HttpResponse, code: Option<i64>, reported: &str) -> ClientError {
     let status = answer.status.as_u16();
-    let why = match readable_message(told) {
+    let why = match readable_message(reported) {
         why if !why.is_empty() => why,
         // Nacos 3 rejects roles and permissions this way.
         _ if answer.status.is_success() => {
@@ -82,7 +82,7 @@ fn of_text(answer: &HttpResponse, code: Option<i64>, told: &str) -> ClientError 
     };
     match (status, code) {
         (401 | 403, _) => ClientError::NotAllowed(why),
-        (_, Some(NOT_FOUND | NO_SERVICE)) | (404, _) => ClientError::NotFound(why),
+        (_, Some(NOT_FOUND | SERVICE_NOT_FOUND_CODE)) | (404, _) => ClientError::NotFound(why),
         (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(why),
         _ if why.starts_with("service not found") => ClientError::NotFound(why),
         _ if why.starts_with("Cas publish") => {
@@ -93,29 +93,29 @@ fn of_text(answer: &HttpResponse, code: Option<i64>, told: &str) -> ClientError 
 }
 
 /// Strips the Java exception details from a server message.
-pub(super) fn readable_message(told: &str) -> String {
-    let told = unescaped(told.trim());
-    if told.contains("Incorrect string value") {
+pub(super) fn readable_message(reported: &str) -> String {
+    let reported = unescape_html(reported.trim());
+    if reported.contains("Incorrect string value") {
         let why = "the Nacos database cannot store one of the characters, such as an emoji; convert its tables to utf8mb4";
         return why.to_owned();
     }
-    if let Some((_, rest)) = told.rsplit_once("Data too long for column '") {
+    if let Some((_, rest)) = reported.rsplit_once("Data too long for column '") {
         let column = rest.split('\'').next().unwrap_or_default();
         return format!("the value is too long for column {column} in the Nacos database");
     }
     // The innermost cause is the last one.
-    let cause = match told.rsplit_once("caused: ") {
+    let cause = match reported.rsplit_once("caused: ") {
         Some((_, cause)) => cause.trim_end_matches(';'),
-        None => &told,
+        None => &reported,
     };
     let cause = match cause.split_once("errMsg: ") {
         Some((before, message)) if before.starts_with("errCode: ") => message,
         _ => cause,
     };
-    cause.trim().chars().take(TEXT_MAX).collect()
+    cause.trim().chars().take(SERVER_MESSAGE_CHARS_MAX).collect()
 }
 
-fn unescaped(told: &str) -> String {
+fn unescape_html(reported: &str) -> String {
     let entities = [
         ("&#39;", "'"),
         ("&quot;", "\""),
@@ -123,8 +123,8 @@ fn unescaped(told: &str) -> String {
         ("&gt;", ">"),
         ("&amp;", "&"),
     ];
-    let replace = |told: String, (entity, character)| told.replace(entity, character);
-    entities.into_iter().fold(told.to_owned(), replace)
+    let replace = |reported: String, (entity, character)| reported.replace(entity, character);
+    entities.into_iter().fold(reported.to_owned(), replace)
 }
 
 #[cfg(test)]
@@ -133,8 +133,8 @@ mod tests {
 
     use super::*;
 
-    fn error(status: u16, body: &'static str) -> ClientError {
-        of_response(&HttpResponse {
+    fn error_for_body(status: u16, body: &'static str) -> ClientError {
+        error_from_response(&HttpResponse {
             status: StatusCode::from_u16(status).expect("a status"),
             headers: HeaderMap::new(),
             body: body.into(),
@@ -146,36 +146,37 @@ mod tests {
         let refused = |why: &str| ClientError::Refused(why.to_owned());
         let no_parameter = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         let large = "x".repeat(NACOS_FORM_BYTES_MAX);
-        let of_content =
-            |content: &str| of_form(error(500, no_parameter), &[("content", content)]).to_string();
+        let of_content = |content: &str| {
+            explain_oversized_form(error_for_body(500, no_parameter), &[("content", content)]).to_string()
+        };
         assert!(of_content(&large).starts_with("the request exceeds the Nacos form size limit"));
         assert!(of_content("x").starts_with("Required request parameter 'dataId' for"));
         let emoji = "caused: PreparedStatementCallback; Data truncation: Incorrect string value: '\\xF0' for column `content`;";
-        assert!(error(500, emoji).to_string().contains("utf8mb4"));
+        assert!(error_for_body(500, emoji).to_string().contains("utf8mb4"));
         assert_eq!(
-            error(
+            error_for_body(
                 500,
                 "caused: SQL [INSERT];caused: Data truncation: Data too long for column 'c_desc' at row 1;"
             ),
             refused("the value is too long for column c_desc in the Nacos database")
         );
         assert_eq!(
-            error(400, "caused: user &#39;ann&#39; not found!;"),
+            error_for_body(400, "caused: user &#39;ann&#39; not found!;"),
             refused("user 'ann' not found!")
         );
         assert_eq!(
-            error(500, "caused: errCode: 400, errMsg: it is persistent ;"),
+            error_for_body(500, "caused: errCode: 400, errMsg: it is persistent ;"),
             refused("it is persistent")
         );
         assert_eq!(
-            error(
+            error_for_body(
                 403,
                 r#"{"timestamp":"","status":403,"message":"authorization failed!"}"#
             ),
             ClientError::NotAllowed("authorization failed!".to_owned())
         );
         assert_eq!(
-            error(
+            error_for_body(
                 500,
                 r#"{"timestamp":"","status":500,"error":"Internal Server Error"}"#
             ),
@@ -185,9 +186,9 @@ mod tests {
 
     #[test]
     fn message_determines_kind_when_status_is_ambiguous() {
-        let missing = error(400, "service not found, namespace: prod, serviceName: g@@none");
+        let missing = error_for_body(400, "service not found, namespace: prod, serviceName: g@@none");
         assert!(matches!(missing, ClientError::NotFound(_)));
-        let changed = error(500, "caused: Cas publish fail, server md5 may have changed.;");
+        let changed = error_for_body(500, "caused: Cas publish fail, server md5 may have changed.;");
         assert!(matches!(changed, ClientError::Conflict(_)));
     }
 }

@@ -17,7 +17,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
 use super::transport::Credentials;
-use super::{ClientError, Result, Transport, broken};
+use super::{ClientError, Result, Transport, grpc_connection_error};
 use crate::http::{Route, open_for_http2};
 
 /// Offset of the gRPC port from the HTTP port. SDKs rely on it.
@@ -38,14 +38,14 @@ impl Transport {
     /// Connects to the gRPC port. Also returns the access token, which is empty if there is none.
     pub(super) async fn connect_grpc(&mut self) -> Result<(GrpcChannel, String)> {
         self.log_in().await?;
-        if let Credentials::Machine(folder, token_of) = &self.login {
+        if let Credentials::Machine(dir, token_of) = &self.login {
             // Fetch a new token for each connection, because a node restart invalidates the previous one.
-            self.token = token_of(folder);
+            self.token = token_of(dir);
         }
         let mut route = self.http.route().clone();
         let port = self.grpc_port.or(route.url.port.checked_add(PORT_OFFSET));
         route.url.port =
-            port.ok_or_else(|| unreachable("the gRPC port (HTTP port + 1000) is out of range"))?;
+            port.ok_or_else(|| grpc_unreachable_error("the gRPC port (HTTP port + 1000) is out of range"))?;
         let calls = Grpc::new(connect(route).await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
         Ok((GrpcChannel(calls), self.token.clone().unwrap_or_default()))
     }
@@ -56,7 +56,8 @@ async fn connect(route: Route) -> Result<Channel> {
     let scheme = if route.url.is_tls { "https" } else { "http" };
     let origin = format!("{scheme}://{}", route.url.host_header());
     // With `https`, tonic would try to perform the TLS handshake itself.
-    let endpoint = Endpoint::from_static("http://connected").origin(origin.parse().map_err(unreachable)?);
+    let endpoint =
+        Endpoint::from_static("http://connected").origin(origin.parse().map_err(grpc_unreachable_error)?);
     let connector = tower::service_fn(move |_| {
         let route = route.clone();
         async move { open_for_http2(&route).await.map(TokioIo::new) }
@@ -64,11 +65,11 @@ async fn connect(route: Route) -> Result<Channel> {
     let connected = endpoint.connect_with_connector(connector).await;
     connected.map_err(|error| {
         let cause = std::iter::successors(Some(&error as &dyn Error), |error| (*error).source()).last();
-        unreachable(cause.unwrap_or(&error))
+        grpc_unreachable_error(cause.unwrap_or(&error))
     })
 }
 
-fn unreachable(why: impl Display) -> ClientError {
+fn grpc_unreachable_error(why: impl Display) -> ClientError {
     ClientError::Unreachable(format!("failed to connect over gRPC: {why}"))
 }
 
@@ -79,12 +80,17 @@ pub(super) struct GrpcChannel(Grpc<Channel>);
 impl GrpcChannel {
     /// Sends a request and returns the response.
     pub(super) async fn request(&mut self, request: Bytes) -> Result<Payload> {
-        self.0.ready().await.map_err(|error| broken(&error))?;
+        self.0
+            .ready()
+            .await
+            .map_err(|error| grpc_connection_error(&error))?;
         let path = PathAndQuery::from_static("/Request/request");
         let answer = self.0.unary(Request::new(request), path, PayloadCodec);
         let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
-        let answer = answer.map_err(|_| broken(&"no answer within 10 s"))?;
-        Ok(answer.map_err(|error| broken(&error))?.into_inner())
+        let answer = answer.map_err(|_| grpc_connection_error(&"no answer within 10 s"))?;
+        Ok(answer
+            .map_err(|error| grpc_connection_error(&error))?
+            .into_inner())
     }
 
     /// Runs the bidirectional stream: sends the messages from `waiting` and passes each server message to `pushes`.
@@ -98,14 +104,26 @@ impl GrpcChannel {
         let sent = stream::unfold(waiting, async |mut waiting| {
             Some((waiting.recv().await?, waiting))
         });
-        self.0.ready().await.map_err(|error| broken(&error))?;
+        self.0
+            .ready()
+            .await
+            .map_err(|error| grpc_connection_error(&error))?;
         let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
         let opened = self.0.streaming(Request::new(sent), path, PayloadCodec).await;
-        let mut received = opened.map_err(|error| broken(&error))?.into_inner();
-        while let Some(push) = received.message().await.map_err(|error| broken(&error))? {
-            pushes.send(Ok(push)).await.map_err(|error| broken(&error))?;
+        let mut received = opened
+            .map_err(|error| grpc_connection_error(&error))?
+            .into_inner();
+        while let Some(push) = received
+            .message()
+            .await
+            .map_err(|error| grpc_connection_error(&error))?
+        {
+            pushes
+                .send(Ok(push))
+                .await
+                .map_err(|error| grpc_connection_error(&error))?;
         }
-        Err(broken(&"closed by the server"))
+        Err(grpc_connection_error(&"closed by the server"))
     }
 }
 

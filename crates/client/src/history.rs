@@ -8,11 +8,11 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::configs::{modern, old};
-use super::{Attributes, Client, ClientError, Key, Result, rows, text};
+use super::configs::{v1_config_params, v3_config_params};
+use super::{Attributes, Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
 
 /// Number of rows per page.
-const PAGE: usize = 100;
+const HISTORY_PAGE_SIZE: usize = 100;
 
 /// A change of a config.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -45,30 +45,30 @@ impl Client {
     }
 
     async fn history_page(&mut self, key: Key<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
-        let (number, size) = (number.to_string(), PAGE.to_string());
+        let (number, size) = (number.to_string(), HISTORY_PAGE_SIZE.to_string());
         let page = [("pageNo", number.as_str()), ("pageSize", &size)];
-        let params = [modern(key), page.to_vec()].concat();
+        let params = [v3_config_params(key), page.to_vec()].concat();
         let answer = match self
-            .modern(Method::GET, "/v3/admin/cs/history/list", &params)
+            .request_v3(Method::GET, "/v3/admin/cs/history/list", &params)
             .await?
         {
             Some(answer) => answer,
             None => {
-                let params = [old(key), page.to_vec(), vec![("search", "accurate")]].concat();
+                let params = [v1_config_params(key), page.to_vec(), vec![("search", "accurate")]].concat();
                 self.request_v1_json(Method::GET, "/v1/cs/history", &params)
                     .await?
             }
         };
         let version = |row: &Value| Version {
-            id: text(row, &["id"]),
-            operation: text(row, &["opType"]).trim().to_owned(),
-            is_variant: text(row, &["publishType"]) == "gray",
-            at: text(row, &["modifyTime", "lastModifiedTime"]),
-            user: text(row, &["srcUser"]),
-            message: text(row, &["changeMessage"]),
-            release: text(row, &["release"]),
+            id: first_field_as_string(row, &["id"]),
+            operation: first_field_as_string(row, &["opType"]).trim().to_owned(),
+            is_variant: first_field_as_string(row, &["publishType"]) == "gray",
+            at: first_field_as_string(row, &["modifyTime", "lastModifiedTime"]),
+            user: first_field_as_string(row, &["srcUser"]),
+            message: first_field_as_string(row, &["changeMessage"]),
+            release: first_field_as_string(row, &["release"]),
         };
-        let (items, total) = rows(&answer);
+        let (items, total) = page_rows_and_total(&answer);
         Ok((items.iter().map(version).collect(), total))
     }
 
@@ -78,17 +78,17 @@ impl Client {
     /// The version does not exist or belongs to a gray release, or the server rejects the request or does not respond.
     pub async fn version(&mut self, key: Key<'_>, number: u64) -> Result<(String, Attributes)> {
         let row = self.history_row(key, number).await?;
-        if text(&row, &["publishType"]) == "gray" {
+        if first_field_as_string(&row, &["publishType"]) == "gray" {
             let why = format!("version {number} belongs to a gray release; view it in the console");
             return Err(ClientError::Refused(why));
         }
-        if text(&row, &["opType"]).trim() != "U" {
-            return Ok(stored(&row));
+        if first_field_as_string(&row, &["opType"]).trim() != "U" {
+            return Ok(content_and_attributes(&row));
         }
         // Read the config first: a concurrent change then has a history row, which provides the content.
         let current = self.config(key).await?;
         if let Some(next) = self.next_version(key, number).await? {
-            return Ok(stored(&self.history_row(key, next).await?));
+            return Ok(content_and_attributes(&self.history_row(key, next).await?));
         }
         let current = current.map(|config| (config.content, config.attributes));
         current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".to_owned()))
@@ -98,13 +98,19 @@ impl Client {
     ///
     /// # Errors
     /// There is no such change; otherwise as [`Client::history`].
-    pub async fn replaced(&mut self, key: Key<'_>, change: &Version) -> Result<Option<(String, Attributes)>> {
+    pub async fn content_before_change(
+        &mut self,
+        key: Key<'_>,
+        change: &Version,
+    ) -> Result<Option<(String, Attributes)>> {
         if change.operation == "I" {
             return Ok(None);
         }
         let number = change.id.parse();
         let number = number.map_err(|_| ClientError::NotFound(format!("invalid version {}", change.id)))?;
-        Ok(Some(stored(&self.history_row(key, number).await?)))
+        Ok(Some(content_and_attributes(
+            &self.history_row(key, number).await?,
+        )))
     }
 
     /// Number of the next change, skipping changes to gray versions.
@@ -130,9 +136,12 @@ impl Client {
     /// A row as the server stores it.
     async fn history_row(&mut self, key: Key<'_>, number: u64) -> Result<Value> {
         let number = number.to_string();
-        let params = [modern(key), vec![("nid", number.as_str())]].concat();
+        let params = [v3_config_params(key), vec![("nid", number.as_str())]].concat();
         let none = || ClientError::NotFound(format!("config version {number} not found"));
-        let found = match self.modern(Method::GET, "/v3/admin/cs/history", &params).await {
+        let found = match self
+            .request_v3(Method::GET, "/v3/admin/cs/history", &params)
+            .await
+        {
             // Nacos returns these errors for a version of another config and for one that does not exist.
             Err(ClientError::NotAllowed(text)) if text.starts_with("access denied") => return Err(none()),
             Err(ClientError::Refused(text)) if text.ends_with("Source must not be null") => {
@@ -143,7 +152,7 @@ impl Client {
         let found = match found {
             Some(found) => found,
             None => {
-                let params = [old(key), vec![("nid", number.as_str())]].concat();
+                let params = [v1_config_params(key), vec![("nid", number.as_str())]].concat();
                 self.request_v1_json(Method::GET, "/v1/cs/history", &params)
                     .await?
             }
@@ -155,6 +164,9 @@ impl Client {
     }
 }
 
-fn stored(row: &Value) -> (String, Attributes) {
-    (text(row, &["content"]), Attributes::of_version(row))
+fn content_and_attributes(row: &Value) -> (String, Attributes) {
+    (
+        first_field_as_string(row, &["content"]),
+        Attributes::from_history_row(row),
+    )
 }

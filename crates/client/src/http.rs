@@ -122,7 +122,7 @@ impl AddressRule {
     }
 
     /// Whether this address and port may be contacted.
-    pub fn allows(&self, address: IpAddr, port: u16) -> bool {
+    pub fn allows_address(&self, address: IpAddr, port: u16) -> bool {
         (self.0)(address, port)
     }
 }
@@ -150,7 +150,7 @@ pub struct Route {
 
 impl Route {
     /// A direct route to a server, with no address restrictions.
-    pub fn to(url: Url) -> Route {
+    pub fn direct(url: Url) -> Route {
         Route {
             url,
             tls: None,
@@ -205,7 +205,7 @@ impl HttpClient {
     ///
     /// # Errors
     /// The response is missing or incomplete. An HTTP error status is not an error.
-    pub async fn ask(&mut self, request: Request<Bytes>) -> Result<Response<Bytes>> {
+    pub async fn send_and_read(&mut self, request: Request<Bytes>) -> Result<Response<Bytes>> {
         let (head, body) = self.stream(request).await?.into_parts();
         Ok(Response::from_parts(head, body.read_to_end().await?))
     }
@@ -217,7 +217,7 @@ impl HttpClient {
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         // Version 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be literal.
         let proxy = self.route.proxy.as_ref();
-        let Some(literal) = proxy.and_then(|proxy| proxy.login.as_ref()?.undecoded()) else {
+        let Some(literal) = proxy.and_then(|proxy| proxy.login.as_ref()?.without_percent_decoding()) else {
             return self.send(request).await;
         };
         let answer = self.send(request.clone()).await;
@@ -249,7 +249,7 @@ impl HttpClient {
     }
 
     async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
-        let mut request = self.complete(request)?;
+        let mut request = self.prepare_request(request)?;
         let within = self.route.limits.answer;
         // An idle connection may have been closed. hyper then returns the request unsent.
         let open = self.open.take().filter(SendRequest::is_ready);
@@ -261,7 +261,7 @@ impl HttpClient {
         loop {
             let sent = timeout(within, open.try_send_request(request)).await;
             let sent =
-                sent.map_err(|_| self.no_answer(format!("no answer within {} s", within.as_secs())))?;
+                sent.map_err(|_| self.no_response_error(format!("no answer within {} s", within.as_secs())))?;
             match sent {
                 Ok(answer) => {
                     self.open = Some(open);
@@ -272,20 +272,24 @@ impl HttpClient {
                         request = unsent;
                         open = connect::connect(&self.route).await?;
                     }
-                    _ => return Err(self.no_answer(format!("no answer: {}", with_causes(error.error())))),
+                    _ => {
+                        return Err(
+                            self.no_response_error(format!("no answer: {}", with_causes(error.error())))
+                        );
+                    }
                 },
             }
         }
     }
 
-    fn no_answer(&self, why: String) -> HttpError {
+    fn no_response_error(&self, why: String) -> HttpError {
         let server = self.route.url.authority();
         HttpError::NoAnswer { server, why }
     }
 
     /// Adds the route-specific parts: the path prefix, the `Host` header unless the caller set it, and what a proxy
     /// requires.
-    fn complete(&self, request: Request<Bytes>) -> Result<Request<Full<Bytes>>> {
+    fn prepare_request(&self, request: Request<Bytes>) -> Result<Request<Full<Bytes>>> {
         let url = &self.route.url;
         let (mut head, body) = request.into_parts();
         let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
@@ -301,7 +305,7 @@ impl HttpClient {
         head.headers.entry(HOST).or_insert(host);
         if let Some(login) = proxy.and_then(|proxy| proxy.login.as_ref()) {
             let name = http::header::PROXY_AUTHORIZATION;
-            head.headers.insert(name, login.basic());
+            head.headers.insert(name, login.basic_auth_header());
         }
         Ok(Request::from_parts(head, Full::new(body)))
     }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use http::Method;
 use serde_json::Value;
 
-use super::{Client, ClientError, Namespace, Result, text};
+use super::{Client, ClientError, Namespace, Result, first_field_as_string};
 
 /// Number of configs per page. Nacos 1 and 2 send their contents too.
-const PAGE: &str = "500";
+const CONFIG_SEARCH_PAGE_SIZE: &str = "500";
 /// Maximum number of namespaces that are searched for.
-const IDS_MAX: usize = 10_000;
+const NAMESPACE_IDS_MAX: usize = 10_000;
 /// Maximum number of Nacos 3 clients whose services are queried, with one request each.
 const CLIENTS_MAX: usize = 20_000;
 
@@ -29,13 +29,13 @@ pub struct ImplicitNamespaces {
 
 /// Namespace IDs, with `public` for the default namespace.
 #[derive(Debug)]
-struct Ids(BTreeSet<String>);
+struct NamespaceIdSet(BTreeSet<String>);
 
-impl Ids {
+impl NamespaceIdSet {
     fn add(&mut self, id: &str) -> Result<()> {
-        if self.0.len() >= IDS_MAX {
+        if self.0.len() >= NAMESPACE_IDS_MAX {
             return Err(ClientError::Refused(format!(
-                "the server has more than {IDS_MAX} namespaces"
+                "the server has more than {NAMESPACE_IDS_MAX} namespaces"
             )));
         }
         self.0
@@ -50,12 +50,12 @@ impl Client {
     /// # Errors
     /// The server does not respond.
     pub async fn implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
-        let mut ids = Ids(created.iter().map(|one| one.id.clone()).collect());
+        let mut ids = NamespaceIdSet(created.iter().map(|one| one.id.clone()).collect());
         let searches = if self.is_rnacos().await? {
-            vec![self.used_in_rnacos(&mut ids).await]
+            vec![self.collect_rnacos_namespaces(&mut ids).await]
         } else {
-            let of_configs = self.used_by_configs(created, &mut ids).await;
-            vec![of_configs, self.used_by_services(&mut ids).await]
+            let of_configs = self.collect_config_namespaces(created, &mut ids).await;
+            vec![of_configs, self.collect_service_namespaces(&mut ids).await]
         };
         let mut gap = None;
         for error in searches.into_iter().filter_map(Result::err) {
@@ -72,19 +72,23 @@ impl Client {
         Ok(ImplicitNamespaces { ids, gap })
     }
 
-    async fn used_in_rnacos(&mut self, ids: &mut Ids) -> Result<()> {
+    async fn collect_rnacos_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
         let params = [("uncreated", "true")];
         let rows = self
-            .own(Method::GET, "/v3/admin/core/namespace/list", &params)
+            .request_extension(Method::GET, "/v3/admin/core/namespace/list", &params)
             .await?;
         for row in rows.as_array().into_iter().flatten() {
-            ids.add(&text(row, &["namespace"]))?;
+            ids.add(&first_field_as_string(row, &["namespace"]))?;
         }
-        self.used_by_service_names(ids).await
+        self.collect_namespaces_from_service_names(ids).await
     }
 
     /// Nacos accepts `*` as the namespace of a search.
-    async fn used_by_configs(&mut self, created: &[Namespace], ids: &mut Ids) -> Result<()> {
+    async fn collect_config_namespaces(
+        &mut self,
+        created: &[Namespace],
+        ids: &mut NamespaceIdSet,
+    ) -> Result<()> {
         let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
         let (_, total) = self.page_of_configs(("*", "", ""), &page("1", "1")).await?;
         let known: u64 = created.iter().map(|one| one.configs.parse().unwrap_or(0)).sum();
@@ -95,10 +99,14 @@ impl Client {
         let mut seen = 0;
         for number in 1_u64.. {
             let number = number.to_string();
-            let page = [("search", "blur"), ("pageNo", &*number), ("pageSize", PAGE)];
+            let page = [
+                ("search", "blur"),
+                ("pageNo", &*number),
+                ("pageSize", CONFIG_SEARCH_PAGE_SIZE),
+            ];
             let (rows, _) = self.page_of_configs(("*", "", ""), &page).await?;
             for row in &rows {
-                ids.add(&text(row, &["namespaceId", "tenant"]))?;
+                ids.add(&first_field_as_string(row, &["namespaceId", "tenant"]))?;
             }
             seen += rows.len() as u64;
             if rows.is_empty() || seen >= total {
@@ -108,12 +116,14 @@ impl Client {
         Ok(())
     }
 
-    async fn used_by_services(&mut self, ids: &mut Ids) -> Result<()> {
+    async fn collect_service_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
         if self.is_old {
-            return self.used_by_service_names(ids).await;
+            return self.collect_namespaces_from_service_names(ids).await;
         }
         // Nacos 3 reports registrations only per client.
-        let clients = self.modern(Method::GET, "/v3/admin/ns/client/list", &[]).await?;
+        let clients = self
+            .request_v3(Method::GET, "/v3/admin/ns/client/list", &[])
+            .await?;
         let clients = clients.as_ref().and_then(Value::as_array);
         let clients = clients.map(Vec::as_slice).unwrap_or_default();
         if clients.len() > FULL_SCAN_CLIENTS_MAX && self.has_no_other_services(ids).await? {
@@ -121,13 +131,13 @@ impl Client {
         }
         for client in clients.iter().take(CLIENTS_MAX).filter_map(Value::as_str) {
             let path = "/v3/admin/ns/client/publish/list";
-            let services = match self.modern(Method::GET, path, &[("clientId", client)]).await {
+            let services = match self.request_v3(Method::GET, path, &[("clientId", client)]).await {
                 // The client disconnected in the meantime.
                 Err(ClientError::NotFound(_)) => continue,
                 services => services?.unwrap_or_default(),
             };
             for service in services.as_array().into_iter().flatten() {
-                ids.add(&text(service, &["namespaceId"]))?;
+                ids.add(&first_field_as_string(service, &["namespaceId"]))?;
             }
         }
         if clients.len() > CLIENTS_MAX {
@@ -139,10 +149,10 @@ impl Client {
     }
 
     /// Whether these namespaces account for all services that Nacos 3 counts. It updates the count every 15 s.
-    async fn has_no_other_services(&mut self, ids: &Ids) -> Result<bool> {
+    async fn has_no_other_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
         let params = [("onlyStatus", "false")];
         let metrics = self
-            .modern(Method::GET, "/v3/admin/ns/ops/metrics", &params)
+            .request_v3(Method::GET, "/v3/admin/ns/ops/metrics", &params)
             .await?;
         let mut known = 0;
         for id in &ids.0 {
@@ -152,7 +162,7 @@ impl Client {
     }
 
     /// Without a namespace, this route lists the services of all namespaces.
-    async fn used_by_service_names(&mut self, ids: &mut Ids) -> Result<()> {
+    async fn collect_namespaces_from_service_names(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
         let answer = self
             .request_v1_json(Method::GET, "/v1/ns/service/names", &[])
             .await?;

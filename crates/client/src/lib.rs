@@ -40,9 +40,9 @@ pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
 pub use self::consumer::ConsumedConfig;
-pub use self::details::{AccessList, Variant};
-pub use self::encrypted::is_cipher;
-pub use self::gray_versions::Audience;
+pub use self::details::{AccessList, RemoteGrayVersion};
+pub use self::encrypted::is_cipher_data_id;
+pub use self::gray_versions::GrayReleaseTarget;
 pub use self::history::Version;
 use self::http::HttpError;
 pub use self::http::TlsFiles;
@@ -55,7 +55,7 @@ pub use self::namespaces::Namespace;
 use self::no_grpc as grpc;
 pub use self::product::Product;
 pub use self::registry_sync::{AllServices, ConnectedApplication, FullInstance};
-pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, Undo, UndoResult};
+pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoResult, UndoTarget};
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Service, ServiceInstance};
 use self::transport::ApiRequest;
@@ -63,7 +63,7 @@ pub use self::transport::{
     Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, nacos_url,
 };
 pub use self::watch_connection::{
-    ChangeNotification, ConfigName, FOLLOWER, Module, RequestSender, WatchConnection,
+    ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
 };
 
 /// Reason why a request failed.
@@ -100,7 +100,7 @@ impl From<HttpError> for ClientError {
 }
 
 /// The error for a failure on a gRPC connection.
-fn broken(why: &dyn std::fmt::Display) -> ClientError {
+fn grpc_connection_error(why: &dyn std::fmt::Display) -> ClientError {
     ClientError::Unreachable(format!("gRPC connection failed: {why}"))
 }
 
@@ -140,7 +140,7 @@ impl Client {
     }
 
     /// Creates a client for a server that only supports API v1.
-    pub fn of_v1(transport: Transport) -> Client {
+    pub fn new_v1_only(transport: Transport) -> Client {
         Client {
             is_old: true,
             ..Client::new(transport)
@@ -151,13 +151,13 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn modern(
+    pub async fn request_v3(
         &mut self,
         verb: Method,
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
-        self.request_v3_with(ApiRequest {
+        self.send_v3_request(ApiRequest {
             verb: &verb,
             path,
             params,
@@ -166,11 +166,11 @@ impl Client {
         .await
     }
 
-    async fn request_v3_with(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
+    async fn send_v3_request(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
         if self.is_old {
             return Ok(None);
         }
-        let answer = self.answer(asked).await?;
+        let answer = self.fetch_v3_data(asked).await?;
         if answer.is_none() && self.is_modern {
             let why = format!("that server cannot do this: it has no endpoint {}", asked.path);
             return Err(ClientError::Refused(why));
@@ -180,10 +180,10 @@ impl Client {
     }
 
     /// The data of an API v3 response. `None` if the server does not have the route.
-    async fn answer(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
-        let answer = self.transport.ask(asked).await?;
-        self.data(&answer)
-            .map_err(|error| error_responses::of_form(error, asked.params))
+    async fn fetch_v3_data(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
+        let answer = self.transport.send_api_request(asked).await?;
+        self.parse_v3_data(&answer)
+            .map_err(|error| error_responses::explain_oversized_form(error, asked.params))
     }
 
     /// Posts JSON to an rnacos-specific route.
@@ -200,7 +200,7 @@ impl Client {
             .transport
             .request_with_body(path, params, "application/json", &body.into())
             .await?;
-        self.data(&answer)?.ok_or_else(unsupported_error)
+        self.parse_v3_data(&answer)?.ok_or_else(unsupported_error)
     }
 
     /// Uploads a file as the field `file` of a form.
@@ -226,10 +226,10 @@ impl Client {
             .transport
             .request_with_body(path, params, &kind, &body)
             .await?;
-        self.data(&answer)?.ok_or_else(unsupported_error)
+        self.parse_v3_data(&answer)?.ok_or_else(unsupported_error)
     }
 
-    fn data(&mut self, answer: &HttpResponse) -> Result<Option<Value>> {
+    fn parse_v3_data(&mut self, answer: &HttpResponse) -> Result<Option<Value>> {
         let mut body = serde_json::from_slice::<Value>(&answer.body).ok();
         let code = body
             .as_ref()
@@ -239,21 +239,26 @@ impl Client {
             if answer.status.as_u16() == 404 {
                 return Ok(None);
             }
-            return Err(error_responses::of_response(answer));
+            return Err(error_responses::error_from_response(answer));
         };
         self.is_modern = true;
         if answer.status.is_success() && code == 0 {
             return Ok(Some(body.get_mut("data").map(Value::take).unwrap_or_default()));
         }
-        Err(error_responses::of_code(answer, code, body))
+        Err(error_responses::error_from_v3_code(answer, code, body))
     }
 
     /// Sends a request with API v1.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpResponse> {
-        self.request_v1_with(ApiRequest {
+    pub async fn request_v1(
+        &mut self,
+        verb: Method,
+        path: &str,
+        params: &[(&str, &str)],
+    ) -> Result<HttpResponse> {
+        self.send_v1_request(ApiRequest {
             verb: &verb,
             path,
             params,
@@ -262,19 +267,19 @@ impl Client {
         .await
     }
 
-    async fn request_v1_with(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
-        let answer = self.transport.ask(asked).await?;
+    async fn send_v1_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
+        let answer = self.transport.send_api_request(asked).await?;
         if answer.status.is_success() {
             return Ok(answer);
         }
-        Err(error_responses::of_form(
-            error_responses::of_response(&answer),
+        Err(error_responses::explain_oversized_form(
+            error_responses::error_from_response(&answer),
             asked.params,
         ))
     }
 
     async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
-        let answer = self.old(verb, path, params).await?;
+        let answer = self.request_v1(verb, path, params).await?;
         serde_json::from_slice(&answer.body).map_err(|error| {
             ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
         })
@@ -287,10 +292,10 @@ impl Client {
     pub async fn health(&mut self, only_ready: bool) -> Result<()> {
         let probe = [("probe", if only_ready { "pod" } else { "health" })];
         let well = self
-            .modern(Method::GET, "/v3/admin/core/state/readiness", &probe)
+            .request_v3(Method::GET, "/v3/admin/core/state/readiness", &probe)
             .await?;
         if well.is_none() {
-            self.old(Method::GET, "/v1/console/health/readiness", &probe)
+            self.request_v1(Method::GET, "/v1/console/health/readiness", &probe)
                 .await?;
         }
         Ok(())
@@ -304,7 +309,7 @@ impl Client {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(answer) => Err(error_responses::of_response(&answer)),
+            Err(answer) => Err(error_responses::error_from_response(&answer)),
         }
     }
 
@@ -312,14 +317,19 @@ impl Client {
     ///
     /// # Errors
     /// The server does not support the request or rejects it.
-    pub async fn own(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
-        let answer = self.extension(verb, path, params).await?;
+    pub async fn request_extension(
+        &mut self,
+        verb: Method,
+        path: &str,
+        params: &[(&str, &str)],
+    ) -> Result<Value> {
+        let answer = self.request_extension_if_supported(verb, path, params).await?;
         answer.ok_or_else(unsupported_error)
     }
 
     /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the
     /// rest of API v3.
-    async fn extension(
+    async fn request_extension_if_supported(
         &mut self,
         verb: Method,
         path: &str,
@@ -330,7 +340,7 @@ impl Client {
         }
         let verb = &verb;
         let headers = &[];
-        self.answer(ApiRequest {
+        self.fetch_v3_data(ApiRequest {
             verb,
             path,
             params,
@@ -342,14 +352,16 @@ impl Client {
     /// Fetches all pages of an rnacos-specific list.
     ///
     /// # Errors
-    /// As [`Client::own`].
+    /// As [`Client::request_extension`].
     pub async fn extension_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
             let page = [("pageNo", number.as_str()), ("pageSize", "500")];
-            let answer = self.own(Method::GET, path, &[params, &page].concat()).await?;
-            let (mut items, total) = rows(&answer);
+            let answer = self
+                .request_extension(Method::GET, path, &[params, &page].concat())
+                .await?;
+            let (mut items, total) = page_rows_and_total(&answer);
             let is_last = items.is_empty();
             found.append(&mut items);
             if is_last || found.len() as u64 >= total {
@@ -365,17 +377,17 @@ fn unsupported_error() -> ClientError {
 }
 
 /// Prefix of every error message for a route that the server does not have.
-const UNSUPPORTED: &str = "that server cannot do this";
+const UNSUPPORTED_ERROR_PREFIX: &str = "that server cannot do this";
 
 impl ClientError {
     /// Whether the server does not have the route, because it is another product or an older version.
     pub fn is_unsupported(&self) -> bool {
-        matches!(self, ClientError::Refused(why) | ClientError::NotFound(why) if why.starts_with(UNSUPPORTED))
+        matches!(self, ClientError::Refused(why) | ClientError::NotFound(why) if why.starts_with(UNSUPPORTED_ERROR_PREFIX))
     }
 }
 
 /// The value of the first of these fields that exists, as a string; empty if none exists.
-fn text(value: &Value, names: &[&str]) -> String {
+fn first_field_as_string(value: &Value, names: &[&str]) -> String {
     let found = names
         .iter()
         .find_map(|name| value.get(name).filter(|value| !value.is_null()));
@@ -387,7 +399,7 @@ fn text(value: &Value, names: &[&str]) -> String {
 }
 
 /// The rows of a page, and the total number of rows.
-fn rows(page: &Value) -> (Vec<Value>, u64) {
+fn page_rows_and_total(page: &Value) -> (Vec<Value>, u64) {
     let items = ["pageItems", "serviceList", "list"]
         .iter()
         .find_map(|name| page.get(name));

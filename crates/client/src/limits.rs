@@ -4,20 +4,20 @@
 use http::Method;
 use serde_json::Value;
 
-use super::{Attributes, Client, ClientError, Credentials, Result, text};
+use super::{Attributes, Client, ClientError, Credentials, Result, first_field_as_string};
 use domain::model::validate::{self, AttributeLimits};
 
 /// Reason why an encrypted config is not copied to a server that cannot store its data key.
 pub const DATA_KEYS_UNSUPPORTED: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
 
 /// The first Nacos version whose API v1 accepts the data key of an encrypted config.
-const NACOS_WITH_KEYS: (u32, u32) = (2, 3);
+const NACOS_MIN_VERSION_FOR_V1_DATA_KEYS: (u32, u32) = (2, 3);
 /// The first Nacos version that stores the data key of an encrypted config.
-const NACOS_WITH_ENCRYPTION: (u32, u32) = (2, 1);
+const NACOS_MIN_VERSION_FOR_ENCRYPTION: (u32, u32) = (2, 1);
 
 /// How a server accepts the data key of an encrypted config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeyRoute {
+pub(super) enum DataKeyTransport {
     Http,
     Grpc,
     None,
@@ -41,14 +41,14 @@ impl ServerInfo {
     }
 
     /// Major and minor version; 0 for a missing number.
-    pub fn release(&self) -> (u32, u32) {
+    pub fn major_minor_version(&self) -> (u32, u32) {
         let mut numbers = self.version.split('.').map(|part| part.parse().unwrap_or(0));
         (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
     }
 }
 
 /// Maximum length of a change message in API v3, in characters.
-const MESSAGE_MAX: usize = 512;
+const CHANGE_MESSAGE_CHARS_MAX: usize = 512;
 
 /// Limits of a server for published configs.
 #[derive(Clone, Copy, Debug)]
@@ -129,7 +129,7 @@ impl Client {
             let some = serde_json::json!(some).to_string();
             let params = [("namespaceId", namespace), ("configs", some.as_str())];
             let answer = self
-                .extension(Method::POST, "/v3/admin/cs/config/rights", &params)
+                .request_extension_if_supported(Method::POST, "/v3/admin/cs/config/rights", &params)
                 .await;
             match answer {
                 Ok(Some(answer)) => {
@@ -149,18 +149,20 @@ impl Client {
     /// # Errors
     /// The server does not respond.
     pub async fn accepts_data_keys(&mut self) -> Result<bool> {
-        Ok(self.key_route().await? == KeyRoute::Http)
+        Ok(self.data_key_transport().await? == DataKeyTransport::Http)
     }
 
-    pub(super) async fn key_route(&mut self) -> Result<KeyRoute> {
+    pub(super) async fn data_key_transport(&mut self) -> Result<DataKeyTransport> {
         if !self.is_old {
-            return Ok(KeyRoute::Http);
+            return Ok(DataKeyTransport::Http);
         }
         let about = self.server_info().await?;
-        Ok(match about.release() {
-            release if about.is_rnacos() || release >= NACOS_WITH_KEYS => KeyRoute::Http,
-            release if release >= NACOS_WITH_ENCRYPTION => KeyRoute::Grpc,
-            _ => KeyRoute::None,
+        Ok(match about.major_minor_version() {
+            release if about.is_rnacos() || release >= NACOS_MIN_VERSION_FOR_V1_DATA_KEYS => {
+                DataKeyTransport::Http
+            }
+            release if release >= NACOS_MIN_VERSION_FOR_ENCRYPTION => DataKeyTransport::Grpc,
+            _ => DataKeyTransport::None,
         })
     }
 
@@ -169,11 +171,11 @@ impl Client {
     /// # Errors
     /// The server does not respond.
     pub async fn server_info(&mut self) -> Result<ServerInfo> {
-        let state = self.state().await?;
+        let state = self.fetch_server_state().await?;
         Ok(ServerInfo {
-            version: text(&state, &["version"]),
-            has_logins: text(&state, &["auth_enabled"]) == "true",
-            database: text(&state, &["datasource_platform"]),
+            version: first_field_as_string(&state, &["version"]),
+            has_logins: first_field_as_string(&state, &["auth_enabled"]) == "true",
+            database: first_field_as_string(&state, &["datasource_platform"]),
         })
     }
 
@@ -195,19 +197,19 @@ impl Client {
     /// # Errors
     /// The server does not respond.
     pub async fn limits(&mut self) -> Result<Limits> {
-        let state = self.state().await?;
-        let version = text(&state, &["version"]);
+        let state = self.fetch_server_state().await?;
+        let version = first_field_as_string(&state, &["version"]);
         // r-nacos, which reports no version, has no limits. rnacos has higher limits for configs that are copied from
         // another server.
         let is_nacos = !version.is_empty() && !is_rnacos_version(&version);
         Ok(Limits {
-            content_bytes: text(&state, &["maxContent"]).parse().ok(),
+            content_bytes: first_field_as_string(&state, &["maxContent"]).parse().ok(),
             attributes: if is_nacos {
                 &validate::PUBLISH_LIMITS
             } else {
                 &validate::COPY_LIMITS
             },
-            message: (!self.is_old).then_some(MESSAGE_MAX),
+            message: (!self.is_old).then_some(CHANGE_MESSAGE_CHARS_MAX),
         })
     }
 
@@ -224,12 +226,15 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn server_version(&mut self) -> Result<String> {
-        Ok(text(&self.state().await?, &["version"]))
+        Ok(first_field_as_string(
+            &self.fetch_server_state().await?,
+            &["version"],
+        ))
     }
 
     /// Version and settings that the server reports. Empty for r-nacos, and if the user does not have the permission.
-    async fn state(&mut self) -> Result<Value> {
-        let state = match self.modern(Method::GET, "/v3/admin/core/state", &[]).await {
+    async fn fetch_server_state(&mut self) -> Result<Value> {
+        let state = match self.request_v3(Method::GET, "/v3/admin/core/state", &[]).await {
             Ok(None) => {
                 self.request_v1_json(Method::GET, "/v1/console/server/state", &[])
                     .await

@@ -4,7 +4,7 @@ use http::Method;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::configs::{modern, old};
+use super::configs::{v1_config_params, v3_config_params};
 use super::{Client, ClientError, Key, Result};
 
 /// The clients that listen to a config.
@@ -43,17 +43,24 @@ impl Client {
     pub async fn listeners(&mut self, key: Key<'_>) -> Result<Listeners> {
         // Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
         let path = "/v3/admin/cs/config/listener/clients";
-        if let Ok(Some(found)) = self.extension(Method::GET, path, &modern(key)).await {
+        if let Ok(Some(found)) = self
+            .request_extension_if_supported(Method::GET, path, &v3_config_params(key))
+            .await
+        {
             return serde_json::from_value(found).map_err(|error| ClientError::Refused(error.to_string()));
         }
         let status = match self
-            .modern(Method::GET, "/v3/admin/cs/config/listener", &modern(key))
+            .request_v3(
+                Method::GET,
+                "/v3/admin/cs/config/listener",
+                &v3_config_params(key),
+            )
             .await?
         {
             Some(found) => found.get("listenersStatus").cloned(),
             None => {
                 let found = self
-                    .request_v1_json(Method::GET, "/v1/cs/configs/listener", &old(key))
+                    .request_v1_json(Method::GET, "/v1/cs/configs/listener", &v1_config_params(key))
                     .await?;
                 found.get("lisentersGroupkeyStatus").cloned()
             }

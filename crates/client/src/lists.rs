@@ -7,19 +7,19 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use smol_str::SmolStr;
 
-use super::configs::{modern, old};
-use super::{Attributes, Client, ClientError, Key, Result, rows, text};
+use super::configs::{v1_config_params, v3_config_params};
+use super::{Attributes, Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
 use domain::model::{Md5, Md5Hex};
 
 /// Number of rows per page.
-const PAGE: usize = 500;
+const CONFIG_LIST_PAGE_SIZE: usize = 500;
 
 /// Maximum size of the compact list of rnacos, in bytes: more than 3,000,000 configs.
-const NAMES_BYTES_MAX: usize = 256 << 20;
+const COMPACT_LIST_BYTES_MAX: usize = 256 << 20;
 
 /// A config in a list. Lists can have hundreds of thousands of entries, so short strings are stored inline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", from = "NamesRow")]
+#[serde(rename_all = "camelCase", from = "CompactListRow")]
 pub struct ListedConfig {
     /// Group of the config.
     pub group: SmolStr,
@@ -44,7 +44,7 @@ impl ListedConfig {
 
 /// Group, Data ID, type and MD5 of a config in the compact list, and its attributes if requested.
 #[derive(Deserialize)]
-struct NamesRow(
+struct CompactListRow(
     SmolStr,
     SmolStr,
     SmolStr,
@@ -52,14 +52,14 @@ struct NamesRow(
     #[serde(default)] Option<Value>,
 );
 
-impl From<NamesRow> for ListedConfig {
-    fn from(NamesRow(group, data_id, kind, md5, attributes): NamesRow) -> ListedConfig {
+impl From<CompactListRow> for ListedConfig {
+    fn from(CompactListRow(group, data_id, kind, md5, attributes): CompactListRow) -> ListedConfig {
         ListedConfig {
             group,
             data_id,
             md5,
             kind,
-            attributes: attributes.map(|attributes| Box::new(Attributes::of(&attributes))),
+            attributes: attributes.map(|attributes| Box::new(Attributes::from_api_row(&attributes))),
         }
     }
 }
@@ -85,14 +85,14 @@ fn substring_pattern(text: &str) -> String {
 }
 
 /// Sort order of config lists.
-fn by_name(a: &ListedConfig, b: &ListedConfig) -> Ordering {
+fn compare_by_name(a: &ListedConfig, b: &ListedConfig) -> Ordering {
     (&*a.group, &*a.data_id).cmp(&(&*b.group, &*b.data_id))
 }
 
 /// Sorts a list and removes duplicates, which occur if a config moves to another page while the list is read.
-fn sorted(mut found: Vec<ListedConfig>) -> Vec<ListedConfig> {
-    found.sort_by(by_name);
-    found.dedup_by(|a, b| by_name(a, b).is_eq());
+fn sort_and_dedup(mut found: Vec<ListedConfig>) -> Vec<ListedConfig> {
+    found.sort_by(compare_by_name);
+    found.dedup_by(|a, b| compare_by_name(a, b).is_eq());
     found
 }
 
@@ -139,11 +139,15 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn config_at(&mut self, namespace: &str, position: usize) -> Result<Option<ListedConfig>> {
+    pub async fn config_at_position(
+        &mut self,
+        namespace: &str,
+        position: usize,
+    ) -> Result<Option<ListedConfig>> {
         let number = (position + 1).to_string();
         let page = [("search", "blur"), ("pageNo", number.as_str()), ("pageSize", "1")];
         let (rows, _) = self.page_of_configs((namespace, "", ""), &page).await?;
-        Ok(rows.first().map(listed))
+        Ok(rows.first().map(parse_listed_config))
     }
 
     /// All configs of a namespace, with their attributes if the server lists them.
@@ -155,10 +159,10 @@ impl Client {
     }
 
     async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<ListedConfig>> {
-        if let Some(found) = self.names(key, option).await? {
-            return Ok(sorted(found));
+        if let Some(found) = self.fetch_compact_list(key, option).await? {
+            return Ok(sort_and_dedup(found));
         }
-        let size = PAGE.to_string();
+        let size = CONFIG_LIST_PAGE_SIZE.to_string();
         let (mut found, mut seen) = (Vec::new(), 0);
         for number in 1_u64.. {
             let number = number.to_string();
@@ -170,16 +174,16 @@ impl Client {
             let (items, total) = self.page_of_configs(key, &page).await?;
             // Nacos searches with SQL's LIKE, so the list of `test_env` also has the configs of `test-env`.
             let is_other = |row: &&Value| {
-                let id = text(row, &["namespaceId", "tenant"]);
+                let id = first_field_as_string(row, &["namespaceId", "tenant"]);
                 key.0.contains('_') && !id.is_empty() && id != key.0
             };
-            found.extend(items.iter().filter(|row| !is_other(row)).map(listed));
+            found.extend(items.iter().filter(|row| !is_other(row)).map(parse_listed_config));
             seen += items.len() as u64;
             if items.is_empty() || seen >= total {
                 break;
             }
         }
-        Ok(sorted(found))
+        Ok(sort_and_dedup(found))
     }
 
     /// The rows of a page, and the number of rows on all pages.
@@ -188,24 +192,24 @@ impl Client {
         key: Key<'_>,
         page: &[(&'static str, &str)],
     ) -> Result<(Vec<Value>, u64)> {
-        let params = [&modern(key)[..], page].concat();
+        let params = [&v3_config_params(key)[..], page].concat();
         let answer = match self
-            .modern(Method::GET, "/v3/admin/cs/config/list", &params)
+            .request_v3(Method::GET, "/v3/admin/cs/config/list", &params)
             .await?
         {
             Some(answer) => answer,
             None => {
-                let params = [&old(key)[..], page].concat();
+                let params = [&v1_config_params(key)[..], page].concat();
                 self.request_v1_json(Method::GET, "/v1/cs/configs", &params)
                     .await?
             }
         };
-        Ok(rows(&answer))
+        Ok(page_rows_and_total(&answer))
     }
 
     /// All configs of a namespace, unsorted. `None` if the server is not rnacos or rejects the request; other requests
     /// then report the reason.
-    async fn names(
+    async fn fetch_compact_list(
         &mut self,
         key: Key<'_>,
         option: Option<&'static str>,
@@ -214,7 +218,7 @@ impl Client {
             return Ok(None);
         }
         let path = "/v3/admin/cs/config/names";
-        let mut params = modern(key);
+        let mut params = v3_config_params(key);
         params.extend(option.map(|option| (option, "true")));
         let Ok(mut lines) = self.transport.stream(path, &params).await? else {
             return Ok(None);
@@ -222,7 +226,7 @@ impl Client {
         let (mut found, mut received, mut bytes) = (Vec::new(), Vec::new(), 0);
         while let Some(part) = lines.next().await? {
             bytes += part.len();
-            if bytes > NAMES_BYTES_MAX {
+            if bytes > COMPACT_LIST_BYTES_MAX {
                 return Err(ClientError::Refused("the list of configs is too long".to_owned()));
             }
             received.extend_from_slice(&part);
@@ -237,13 +241,14 @@ impl Client {
     }
 }
 
-fn listed(row: &Value) -> ListedConfig {
+fn parse_listed_config(row: &Value) -> ListedConfig {
     let content = row.get("content").and_then(Value::as_str);
     ListedConfig {
-        group: text(row, &["groupName", "group"]).into(),
-        data_id: text(row, &["dataId"]).into(),
-        md5: md5_hex(&text(row, &["md5"])).or_else(|| Some(Md5::of(content?.as_bytes()).hex())),
-        kind: text(row, &["type"]).into(),
+        group: first_field_as_string(row, &["groupName", "group"]).into(),
+        data_id: first_field_as_string(row, &["dataId"]).into(),
+        md5: md5_hex(&first_field_as_string(row, &["md5"]))
+            .or_else(|| Some(Md5::of(content?.as_bytes()).hex())),
+        kind: first_field_as_string(row, &["type"]).into(),
         attributes: None,
     }
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::configs::require_true;
-use super::{Client, Result, text};
+use super::{Client, Result, first_field_as_string};
 
 /// A namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -28,7 +28,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn namespaces(&mut self) -> Result<Vec<Namespace>> {
         let answer = match self
-            .modern(Method::GET, "/v3/admin/core/namespace/list", &[])
+            .request_v3(Method::GET, "/v3/admin/core/namespace/list", &[])
             .await?
         {
             Some(answer) => answer,
@@ -40,13 +40,13 @@ impl Client {
             }
         };
         let namespace = |row: &Value| Namespace {
-            id: match text(row, &["namespace"]) {
+            id: match first_field_as_string(row, &["namespace"]) {
                 id if id.is_empty() => "public".to_owned(),
                 id => id,
             },
-            name: text(row, &["namespaceShowName"]),
-            description: text(row, &["namespaceDesc"]),
-            configs: text(row, &["configCount"]),
+            name: first_field_as_string(row, &["namespaceShowName"]),
+            description: first_field_as_string(row, &["namespaceDesc"]),
+            configs: first_field_as_string(row, &["configCount"]),
         };
         Ok(answer
             .as_array()
@@ -59,9 +59,9 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn described_namespaces(&mut self) -> Result<Vec<Namespace>> {
+    pub async fn namespaces_with_descriptions(&mut self) -> Result<Vec<Namespace>> {
         let mut all = self.namespaces().await?;
-        if !((1, 0)..(2, 2)).contains(&self.server_info().await?.release()) {
+        if !((1, 0)..(2, 2)).contains(&self.server_info().await?.major_minor_version()) {
             return Ok(all);
         }
         for one in all
@@ -72,7 +72,7 @@ impl Client {
             let found = self
                 .request_v1_json(Method::GET, "/v1/console/namespaces", &params)
                 .await?;
-            one.description = text(&found, &["namespaceDesc"]);
+            one.description = first_field_as_string(&found, &["namespaceDesc"]);
         }
         Ok(all)
     }
@@ -93,7 +93,7 @@ impl Client {
             ("namespaceDesc", description),
         ];
         let done = match self
-            .modern(Method::PUT, "/v3/admin/core/namespace", &modern)
+            .request_v3(Method::PUT, "/v3/admin/core/namespace", &modern)
             .await?
         {
             Some(done) => done,
@@ -117,7 +117,7 @@ impl Client {
             ("namespaceDesc", description),
         ];
         let done = match self
-            .modern(Method::POST, "/v3/admin/core/namespace", &params)
+            .request_v3(Method::POST, "/v3/admin/core/namespace", &params)
             .await?
         {
             Some(done) => done,
@@ -136,7 +136,7 @@ impl Client {
     pub async fn delete_namespace(&mut self, id: &str) -> Result<()> {
         let params = [("namespaceId", id)];
         let done = match self
-            .modern(Method::DELETE, "/v3/admin/core/namespace", &params)
+            .request_v3(Method::DELETE, "/v3/admin/core/namespace", &params)
             .await?
         {
             Some(done) => done,

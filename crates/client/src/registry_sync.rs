@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Product, Result, rows, text};
+use super::{Client, ClientError, Key, Product, Result, first_field_as_string, page_rows_and_total};
 
 /// Number of services per page. The response includes their instances.
 const SERVICES_PER_PAGE: usize = 200;
@@ -17,7 +17,7 @@ const LIST_CONCURRENCY: usize = 8;
 /// Number of instances or subscribers per page.
 const ROWS_PER_PAGE: &str = "500";
 /// Client version prefix that identifies a cluster that syncs with a registry.
-pub(super) const FOLLOWER: &str = "rnacos-follow:";
+pub(super) const SYNC_CLIENT_VERSION_PREFIX: &str = "rnacos-follow:";
 /// Response code for a heartbeat of an instance that the server does not know.
 const UNKNOWN_INSTANCE_CODE: i64 = 20_404;
 
@@ -50,7 +50,7 @@ pub struct FullInstance {
 }
 
 impl FullInstance {
-    pub(super) fn of(group: &str, service: &str, cluster: &str, row: &Value) -> FullInstance {
+    pub(super) fn from_api_row(group: &str, service: &str, cluster: &str, row: &Value) -> FullInstance {
         let flag = |name: &str| row.get(name).and_then(Value::as_bool);
         let metadata = row.get("metadata").and_then(Value::as_object);
         let metadata = metadata.into_iter().flatten().map(|(name, value)| {
@@ -61,11 +61,11 @@ impl FullInstance {
         FullInstance {
             group: group.to_owned(),
             service: service.to_owned(),
-            cluster: match text(row, &["clusterName"]) {
+            cluster: match first_field_as_string(row, &["clusterName"]) {
                 own if own.is_empty() => cluster.to_owned(),
                 own => own,
             },
-            ip: text(row, &["ip"]),
+            ip: first_field_as_string(row, &["ip"]),
             port: u16::try_from(port).unwrap_or_default(),
             weight: row.get("weight").and_then(Value::as_f64).unwrap_or(1.0),
             // Lists that span several services call this field `valid`.
@@ -78,11 +78,11 @@ impl FullInstance {
     }
 
     /// Returns the service name with its group: `group@@service`.
-    fn grouped(&self) -> String {
+    fn grouped_service_name(&self) -> String {
         format!("{}@@{}", self.group, self.service)
     }
 
-    fn fields(&self) -> Vec<(&'static str, String)> {
+    fn form_fields(&self) -> Vec<(&'static str, String)> {
         vec![
             ("ip", self.ip.clone()),
             ("port", self.port.to_string()),
@@ -117,7 +117,7 @@ pub struct ConnectedApplication {
 }
 
 /// Fetches the instances of many services with several concurrent clients.
-async fn instances_of_each(
+async fn fetch_instances_concurrently(
     helpers: &mut [Client],
     namespace: &str,
     services: &[(String, String)],
@@ -125,20 +125,20 @@ async fn instances_of_each(
     let share = services.len().div_ceil(helpers.len().max(1)).max(1);
     let mut asked = Vec::new();
     for (part, client) in services.chunks(share).zip(helpers) {
-        asked.push(client.instances_one_by_one(namespace, part));
+        asked.push(client.fetch_instances_sequentially(namespace, part));
     }
     Ok(try_join_all(asked).await?.into_iter().flatten().collect())
 }
 
 /// Group and name of a service in a list.
-fn named(service: &Value) -> (String, String) {
-    let name = text(service, &["serviceName", "name"]);
+fn parse_group_and_name(service: &Value) -> (String, String) {
+    let name = first_field_as_string(service, &["serviceName", "name"]);
     let name = name.rsplit_once("@@").map_or(&*name, |(_, name)| name);
-    (text(service, &["groupName"]), name.to_owned())
+    (first_field_as_string(service, &["groupName"]), name.to_owned())
 }
 
 /// Builds a regular expression that matches the string literally.
-fn literal(text: &str) -> String {
+fn literal_regex(text: &str) -> String {
     let escaped = text.chars().flat_map(|one| {
         let escape = r"\.^$|?*+()[]{}".contains(one).then_some('\\');
         escape.into_iter().chain([one])
@@ -147,8 +147,8 @@ fn literal(text: &str) -> String {
 }
 
 /// Whether this client version identifies a cluster that syncs with a registry.
-fn is_follower(version: &str) -> bool {
-    version.starts_with(FOLLOWER)
+fn is_sync_client_version(version: &str) -> bool {
+    version.starts_with(SYNC_CLIENT_VERSION_PREFIX)
 }
 
 impl Client {
@@ -157,7 +157,7 @@ impl Client {
     /// # Errors
     /// The server rejects a request or does not respond. Partial results are never returned.
     pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<AllServices> {
-        self.services_like((namespace, "", ""), product).await
+        self.services_matching_regex((namespace, "", ""), product).await
     }
 
     /// All instances of one service, including disabled instances and duplicates.
@@ -177,12 +177,12 @@ impl Client {
             };
             return Ok(rows
                 .iter()
-                .map(|row| FullInstance::of(group, service, "", row))
+                .map(|row| FullInstance::from_api_row(group, service, "", row))
                 .collect());
         }
         // Nacos lists the instances of only one cluster per request.
-        let like = (namespace, &*literal(group), &*literal(service));
-        let mut found = self.services_like(like, product).await?.instances;
+        let like = (namespace, &*literal_regex(group), &*literal_regex(service));
+        let mut found = self.services_matching_regex(like, product).await?.instances;
         found.retain(|one| one.group == group && one.service == service);
         Ok(found)
     }
@@ -194,7 +194,7 @@ impl Client {
     pub async fn service_count(&mut self, namespace: &str) -> Result<u64> {
         let params = [("namespaceId", namespace), ("pageNo", "1"), ("pageSize", "1")];
         let page = match self
-            .modern(Method::GET, "/v3/admin/ns/service/list", &params)
+            .request_v3(Method::GET, "/v3/admin/ns/service/list", &params)
             .await?
         {
             Some(page) => page,
@@ -203,11 +203,11 @@ impl Client {
                     .await?
             }
         };
-        Ok(rows(&page).1)
+        Ok(page_rows_and_total(&page).1)
     }
 
     /// The services whose group and name match these regular expressions.
-    async fn services_like(
+    async fn services_matching_regex(
         &mut self,
         (namespace, group, service): Key<'_>,
         product: Product,
@@ -226,7 +226,7 @@ impl Client {
                 ("serviceNameParam", service),
             ];
             let page = match self
-                .modern(Method::GET, "/v3/admin/ns/service/list", &params)
+                .request_v3(Method::GET, "/v3/admin/ns/service/list", &params)
                 .await?
             {
                 Some(page) => page,
@@ -239,11 +239,11 @@ impl Client {
                 // Nacos 1 and 2 do not report the total.
                 Value::Array(services) if services.len() < SERVICES_PER_PAGE => (services, 0),
                 Value::Array(services) => (services, u64::MAX),
-                page => rows(&page),
+                page => page_rows_and_total(&page),
             };
             let (mut without, known) = (Vec::new(), names.len());
             for service in &services {
-                let (group, name) = named(service);
+                let (group, name) = parse_group_and_name(service);
                 // A page beyond the last one can repeat the first.
                 if !names.insert((group.clone(), name.clone())) {
                     continue;
@@ -252,15 +252,17 @@ impl Client {
                     for (cluster, shown) in clusters {
                         let hosts = shown.get("hosts").and_then(Value::as_array);
                         let hosts = hosts.into_iter().flatten();
-                        found.extend(hosts.map(|host| FullInstance::of(&group, &name, cluster, host)));
+                        found.extend(
+                            hosts.map(|host| FullInstance::from_api_row(&group, &name, cluster, host)),
+                        );
                     }
-                } else if text(service, &["ipCount"]) != "0" {
+                } else if first_field_as_string(service, &["ipCount"]) != "0" {
                     without.push((group, name));
                 }
             }
             if !without.is_empty() {
                 helpers.resize_with(LIST_CONCURRENCY, || self.clone());
-                found.extend(instances_of_each(&mut helpers, namespace, &without).await?);
+                found.extend(fetch_instances_concurrently(&mut helpers, namespace, &without).await?);
             }
             if names.len() == known || names.len() as u64 >= total {
                 break;
@@ -272,7 +274,7 @@ impl Client {
         })
     }
 
-    async fn instances_one_by_one(
+    async fn fetch_instances_sequentially(
         &mut self,
         namespace: &str,
         services: &[(String, String)],
@@ -280,7 +282,11 @@ impl Client {
         let mut found = Vec::new();
         for (group, name) in services {
             let listed = self.instances_of_service((namespace, group, name)).await?;
-            found.extend(listed.iter().map(|row| FullInstance::of(group, name, "", row)));
+            found.extend(
+                listed
+                    .iter()
+                    .map(|row| FullInstance::from_api_row(group, name, "", row)),
+            );
         }
         Ok(found)
     }
@@ -293,7 +299,7 @@ impl Client {
             ("serviceName", name),
         ];
         if let Some(list) = self
-            .modern(Method::GET, "/v3/admin/ns/instance/list", &params)
+            .request_v3(Method::GET, "/v3/admin/ns/instance/list", &params)
             .await?
         {
             return Ok(list.as_array().cloned().unwrap_or_default());
@@ -312,7 +318,7 @@ impl Client {
             let page = self
                 .request_v1_json(Method::GET, "/v1/ns/catalog/instances", &params)
                 .await?;
-            let (items, total) = rows(&page);
+            let (items, total) = page_rows_and_total(&page);
             let is_last = items.is_empty();
             found.extend(items);
             if is_last || found.len() as u64 >= total {
@@ -329,7 +335,7 @@ impl Client {
     pub async fn is_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
         let params = [
             ("namespaceId", namespace),
-            ("serviceName", &one.grouped()),
+            ("serviceName", &one.grouped_service_name()),
             ("clusterName", &one.cluster),
             ("pageNo", "1"),
             ("pageSize", "1"),
@@ -341,7 +347,7 @@ impl Client {
             Err(ClientError::NotFound(_)) => return Ok(None),
             page => page?,
         };
-        let (items, _) = rows(&page);
+        let (items, _) = page_rows_and_total(&page);
         let first = items.first().and_then(|row| row.get("ephemeral"));
         Ok(first.and_then(Value::as_bool))
     }
@@ -397,10 +403,10 @@ impl Client {
         ]
         .concat();
         let path = "/v3/admin/ns/instance/metadata/batch";
-        if self.modern(Method::DELETE, path, &apart).await?.is_none() {
-            let grouped = one.grouped();
+        if self.request_v3(Method::DELETE, path, &apart).await?.is_none() {
+            let grouped = one.grouped_service_name();
             params.push(("serviceName", &grouped));
-            self.old(Method::DELETE, "/v1/ns/instance/metadata/batch", &params)
+            self.request_v1(Method::DELETE, "/v1/ns/instance/metadata/batch", &params)
                 .await?;
         }
         Ok(())
@@ -413,7 +419,7 @@ impl Client {
         namespace: &str,
         one: &FullInstance,
     ) -> Result<()> {
-        let fields = one.fields();
+        let fields = one.form_fields();
         let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
         let mut params = vec![
             ("namespaceId", namespace),
@@ -421,13 +427,13 @@ impl Client {
             ("serviceName", &*one.service),
         ];
         params.extend(fields);
-        if self.modern(verb.clone(), path, &params).await?.is_some() {
+        if self.request_v3(verb.clone(), path, &params).await?.is_some() {
             return Ok(());
         }
-        let grouped = one.grouped();
+        let grouped = one.grouped_service_name();
         params.retain(|(name, _)| !["groupName", "serviceName"].contains(name));
         params.push(("serviceName", &grouped));
-        self.old(verb, "/v1/ns/instance", &params).await?;
+        self.request_v1(verb, "/v1/ns/instance", &params).await?;
         Ok(())
     }
 
@@ -435,7 +441,12 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn beat(&mut self, namespace: &str, one: &FullInstance, product: Product) -> Result<bool> {
+    pub async fn send_heartbeat(
+        &mut self,
+        namespace: &str,
+        one: &FullInstance,
+        product: Product,
+    ) -> Result<bool> {
         let port = one.port.to_string();
         let params = [
             ("namespaceId", namespace),
@@ -447,13 +458,16 @@ impl Client {
             ("ephemeral", "true"),
             ("heartBeat", "true"),
         ];
-        match self.modern(Method::POST, "/v3/client/ns/instance", &params).await {
+        match self
+            .request_v3(Method::POST, "/v3/client/ns/instance", &params)
+            .await
+        {
             Ok(Some(_)) => return Ok(true),
             Ok(None) => {}
             Err(ClientError::Refused(_) | ClientError::NotFound(_)) => return Ok(false),
             Err(error) => return Err(error),
         }
-        let grouped = one.grouped();
+        let grouped = one.grouped_service_name();
         let beat = json!({
             "ip": one.ip,
             "port": one.port,
@@ -488,9 +502,9 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn connected(&mut self) -> Result<Vec<ConnectedApplication>> {
+    pub async fn connected_applications(&mut self) -> Result<Vec<ConnectedApplication>> {
         let found = match self
-            .modern(Method::GET, "/v3/admin/core/loader/current", &[])
+            .request_v3(Method::GET, "/v3/admin/core/loader/current", &[])
             .await?
         {
             Some(found) => found,
@@ -507,12 +521,12 @@ impl Client {
         let rows = rows.map(|row| row.get("metaInfo").unwrap_or(row));
         let applications = rows.filter(|row| {
             let source = row.pointer("/labels/source").and_then(Value::as_str);
-            source == Some("sdk") && !is_follower(&text(row, &["version"]))
+            source == Some("sdk") && !is_sync_client_version(&first_field_as_string(row, &["version"]))
         });
         let connected = applications.map(|row| ConnectedApplication {
-            ip: text(row, &["clientIp"]),
-            application: text(row, &["appName"]),
-            sdk: text(row, &["version"]),
+            ip: first_field_as_string(row, &["clientIp"]),
+            application: first_field_as_string(row, &["appName"]),
+            sdk: first_field_as_string(row, &["version"]),
         });
         Ok(connected.collect())
     }
@@ -522,7 +536,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn subscribers_of(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<String>> {
+    pub async fn service_subscribers(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<String>> {
         let page = [
             ("namespaceId", namespace),
             ("pageNo", "1"),
@@ -530,38 +544,45 @@ impl Client {
         ];
         let apart = [&page[..], &[("groupName", group), ("serviceName", name)]].concat();
         let path = "/v3/admin/ns/service/subscribers";
-        if let Some(found) = self.modern(Method::GET, path, &apart).await? {
-            return Ok(subscribers(&found));
+        if let Some(found) = self.request_v3(Method::GET, path, &apart).await? {
+            return Ok(parse_subscribers(&found));
         }
         let grouped = format!("{group}@@{name}");
         let together = [&page[..], &[("serviceName", &*grouped)]].concat();
         let path = "/v1/ns/service/subscribers";
-        let found = subscribers(&self.request_v1_json(Method::GET, path, &together).await?);
+        let found = parse_subscribers(&self.request_v1_json(Method::GET, path, &together).await?);
         if !found.is_empty() {
             return Ok(found);
         }
         // r-nacos supports only this form. Nacos rejects it or finds no subscribers.
         match self.request_v1_json(Method::GET, path, &apart).await {
-            Ok(found) => Ok(subscribers(&found)),
+            Ok(found) => Ok(parse_subscribers(&found)),
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => Err(error),
             Err(_) => Ok(found),
         }
     }
 }
 
-fn subscribers(found: &Value) -> Vec<String> {
+fn parse_subscribers(found: &Value) -> Vec<String> {
     let rows = ["pageItems", "subscribers"]
         .iter()
         .find_map(|name| found.get(name));
     let rows = rows.and_then(Value::as_array).into_iter().flatten();
     let shown = rows
-        .filter(|row| !is_follower(&text(row, &["agent"])))
+        .filter(|row| !is_sync_client_version(&first_field_as_string(row, &["agent"])))
         .map(|row| {
-            let address = match (text(row, &["ip", "addrStr"]), text(row, &["port"])) {
+            let address = match (
+                first_field_as_string(row, &["ip", "addrStr"]),
+                first_field_as_string(row, &["port"]),
+            ) {
                 (ip, port) if port.is_empty() || port == "0" || ip.contains(':') => ip,
                 (ip, port) => format!("{ip}:{port}"),
             };
-            let parts = [address, text(row, &["appName", "app"]), text(row, &["agent"])];
+            let parts = [
+                address,
+                first_field_as_string(row, &["appName", "app"]),
+                first_field_as_string(row, &["agent"]),
+            ];
             let parts = parts.iter().filter(|part| !part.is_empty() && *part != "unknown");
             parts.map(String::as_str).collect::<Vec<_>>().join(" ")
         });

@@ -44,13 +44,13 @@ impl ReleaseOptions {
 
     /// The options as parameters, for requests whose body has a Nacos format.
     pub fn params(&self, reason: &str) -> Vec<(&'static str, String)> {
-        let fields = self.fields(reason).into_iter();
+        let fields = self.non_default_fields(reason).into_iter();
         let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         fields.map(|(name, value)| (name, text(value))).collect()
     }
 
     /// The fields that differ from the server's defaults.
-    fn fields(&self, reason: &str) -> Vec<(&'static str, Value)> {
+    fn non_default_fields(&self, reason: &str) -> Vec<(&'static str, Value)> {
         let all = [
             ("reason", json!(reason)),
             ("propose", json!(self.is_proposed)),
@@ -113,7 +113,7 @@ pub struct RevertedVersion {
 
 /// The releases to revert.
 #[derive(Clone, Copy, Debug)]
-pub enum Undo<'a> {
+pub enum UndoTarget<'a> {
     /// The releases with these IDs.
     Ids(&'a [u64]),
     /// The latest release with this reason.
@@ -134,17 +134,17 @@ impl Client {
         route: &ReleaseOptions,
     ) -> Result<Option<ReleaseResult>> {
         let changes = changes.iter().map(|change| {
-            let mut change = change.json();
+            let mut change = change.to_json();
             change["namespaceId"] = namespace.into();
             change
         });
-        let body = body("changes", changes.collect(), reason, route);
-        let mut answer = self.post_release(path(route), &body).await?;
+        let body = release_request_body("changes", changes.collect(), reason, route);
+        let mut answer = self.post_release(release_route_path(route), &body).await?;
         if answer.is_none() && route.becomes_proposal() && !route.is_dry_run {
             // Version 0.3 accepts proposals in the same format.
             answer = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
-        answer.map(read).transpose()
+        answer.map(parse_release_response).transpose()
     }
 
     /// Reverts releases, in one namespace or in all. `None` if the server does not support releases.
@@ -154,18 +154,24 @@ impl Client {
     pub async fn undo(
         &mut self,
         namespace: Option<&str>,
-        undo: Undo<'_>,
+        undo: UndoTarget<'_>,
         reason: &str,
         route: &ReleaseOptions,
     ) -> Result<Option<UndoResult>> {
         let undo = match undo {
-            Undo::Ids(ids) => json!({"namespaceId": namespace, "releases": ids}),
-            Undo::Reason(reason) => json!({"namespaceId": namespace, "reason": reason}),
+            UndoTarget::Ids(ids) => json!({"namespaceId": namespace, "releases": ids}),
+            UndoTarget::Reason(reason) => json!({"namespaceId": namespace, "reason": reason}),
         };
         let answer = self
-            .post_release(path(route), &body("undo", undo, reason, route))
+            .post_release(
+                release_route_path(route),
+                &release_request_body("undo", undo, reason, route),
+            )
             .await?;
-        answer.filter(|answer| !answer.is_null()).map(read).transpose()
+        answer
+            .filter(|answer| !answer.is_null())
+            .map(parse_release_response)
+            .transpose()
     }
 
     async fn post_release(&mut self, path: &str, body: &bytes::Bytes) -> Result<Option<Value>> {
@@ -179,24 +185,29 @@ impl Client {
         if is_route_unsupported(&answer) {
             return Ok(None);
         }
-        self.data(&answer)
+        self.parse_v3_data(&answer)
     }
 }
 
 /// The console path requires a login, even on a server whose admin API is open.
-fn path(route: &ReleaseOptions) -> &'static str {
+fn release_route_path(route: &ReleaseOptions) -> &'static str {
     match route.needs_login() {
         true => "/v3/console/rnacos/releases",
         false => "/v3/admin/rnacos/releases",
     }
 }
 
-fn body(name: &'static str, what: Value, reason: &str, route: &ReleaseOptions) -> bytes::Bytes {
-    let fields = route.fields(reason).into_iter().chain([(name, what)]);
+fn release_request_body(
+    name: &'static str,
+    what: Value,
+    reason: &str,
+    route: &ReleaseOptions,
+) -> bytes::Bytes {
+    let fields = route.non_default_fields(reason).into_iter().chain([(name, what)]);
     Value::from_iter(fields).to_string().into()
 }
 
-fn read<Answer: serde::de::DeserializeOwned>(answer: Value) -> Result<Answer> {
+fn parse_release_response<Answer: serde::de::DeserializeOwned>(answer: Value) -> Result<Answer> {
     serde_json::from_value(answer)
         .map_err(|error| ClientError::Refused(format!("failed to parse the server's response: {error}")))
 }

@@ -7,15 +7,15 @@ use http::{Method, StatusCode};
 use serde_json::Value;
 
 use super::transport::ApiRequest;
-use super::{Client, ClientError, Result, text};
-use domain::ai::copy::{Settings, VersionCopy};
+use super::{Client, ClientError, Result, first_field_as_string};
+use domain::ai::copy::{AiResourceSettings, ExportedAiVersion};
 use domain::ai::prompt::Prompt;
-use domain::ai::resource::{Kind, LATEST, State, read_tags};
+use domain::ai::resource::{Kind, LATEST_LABEL, State, parse_tags};
 use domain::ai::{skill, version};
 use domain::model::{Md5, NamespaceId};
 
 /// Path of a route for prompts or skills.
-fn path(kind: Kind, end: &str) -> String {
+fn resource_route_path(kind: Kind, end: &str) -> String {
     match kind {
         Kind::Prompt => format!("/v3/admin/ai/prompt{end}"),
         Kind::Skill => format!("/v3/admin/ai/skills{end}"),
@@ -23,7 +23,11 @@ fn path(kind: Kind, end: &str) -> String {
 }
 
 /// The parameters that identify a prompt or a skill.
-fn named<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [(&'static str, &'a str); 2] {
+fn resource_identity_params<'a>(
+    kind: Kind,
+    namespace: &'a str,
+    name: &'a str,
+) -> [(&'static str, &'a str); 2] {
     let namespace = if namespace.is_empty() {
         NamespaceId::PUBLIC
     } else {
@@ -43,7 +47,10 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn resource_names(&mut self, kind: Kind, namespace: &str) -> Result<Option<Vec<String>>> {
-        let (list, [namespace, _]) = (path(kind, "/list"), named(kind, namespace, ""));
+        let (list, [namespace, _]) = (
+            resource_route_path(kind, "/list"),
+            resource_identity_params(kind, namespace, ""),
+        );
         let asked = ApiRequest {
             verb: &Method::GET,
             path: &list,
@@ -55,12 +62,14 @@ impl Client {
             StatusCode::GONE,
             StatusCode::NOT_IMPLEMENTED,
         ];
-        if self.is_old || lacking.contains(&self.transport.ask(asked).await?.status) {
+        if self.is_old || lacking.contains(&self.transport.send_api_request(asked).await?.status) {
             return Ok(None);
         }
         let rows = self.extension_list(&list, &[namespace]).await?;
         Ok(Some(
-            rows.iter().map(|row| text(row, &["promptKey", "name"])).collect(),
+            rows.iter()
+                .map(|row| first_field_as_string(row, &["promptKey", "name"]))
+                .collect(),
         ))
     }
 
@@ -73,13 +82,17 @@ impl Client {
         kind: Kind,
         namespace: &str,
         name: &str,
-    ) -> Result<Vec<VersionCopy>> {
+    ) -> Result<Vec<ExportedAiVersion>> {
         let (end, field) = match kind {
             Kind::Prompt => ("/governance", "versionDetails"),
             Kind::Skill => ("", "versions"),
         };
         let about = match self
-            .own(Method::GET, &path(kind, end), &named(kind, namespace, name))
+            .request_extension(
+                Method::GET,
+                &resource_route_path(kind, end),
+                &resource_identity_params(kind, namespace, name),
+            )
             .await
         {
             Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
@@ -87,19 +100,19 @@ impl Client {
         };
         let labels: BTreeMap<Box<str>, String> =
             serde_json::from_value(about["labels"].clone()).unwrap_or_default();
-        let settings = Settings {
-            description: text(&about, &["description"]).into(),
-            tags: read_tags(&text(&about, &["bizTags"])),
+        let settings = AiResourceSettings {
+            description: first_field_as_string(&about, &["description"]).into(),
+            tags: parse_tags(&first_field_as_string(&about, &["bizTags"])),
             is_public: about["scope"] == "PUBLIC",
             is_disabled: about["enable"] == false,
         };
         let rows = about[field].as_array().into_iter().flatten();
         let versions = rows.map(|row| {
-            let version = text(row, &["version"]);
+            let version = first_field_as_string(row, &["version"]);
             let labels = labels
                 .iter()
-                .filter(|(label, to)| **to == version && &***label != LATEST);
-            VersionCopy {
+                .filter(|(label, to)| **to == version && &***label != LATEST_LABEL);
+            ExportedAiVersion {
                 kind,
                 namespace: NamespaceId::new(namespace).as_str().to_owned(),
                 name: name.to_owned(),
@@ -112,12 +125,12 @@ impl Client {
                 },
                 labels: labels.map(|(label, _)| label.clone()).collect(),
                 version,
-                author: text(row, &["author", "srcUser"]),
-                message: text(row, &["commitMsg"]),
-                created_ms: text(row, &["createTime", "gmtModified"])
+                author: first_field_as_string(row, &["author", "srcUser"]),
+                message: first_field_as_string(row, &["commitMsg"]),
+                created_ms: first_field_as_string(row, &["createTime", "gmtModified"])
                     .parse()
                     .unwrap_or_default(),
-                md5: Md5::from_hex(&text(row, &["md5"])),
+                md5: Md5::from_hex(&first_field_as_string(row, &["md5"])),
                 content: Bytes::new(),
             }
         });
@@ -130,33 +143,35 @@ impl Client {
     ///
     /// # Errors
     /// The version does not exist, or the server rejects the request or does not respond.
-    pub async fn resource_content(&mut self, of: &VersionCopy) -> Result<Bytes> {
-        let [namespace, name] = named(of.kind, &of.namespace, &of.name);
+    pub async fn resource_content(&mut self, of: &ExportedAiVersion) -> Result<Bytes> {
+        let [namespace, name] = resource_identity_params(of.kind, &of.namespace, &of.name);
         let params = [namespace, name, ("version", &of.version)];
         if of.kind == Kind::Skill {
             return self
-                .skill_file(&path(of.kind, "/version/download"), &params)
+                .download_skill_zip(&resource_route_path(of.kind, "/version/download"), &params)
                 .await;
         }
-        let mut found = self.own(Method::GET, &path(of.kind, "/version"), &params).await?;
+        let mut found = self
+            .request_extension(Method::GET, &resource_route_path(of.kind, "/version"), &params)
+            .await?;
         let variables = found.get_mut("variables").map(Value::take).unwrap_or_default();
-        let variables: Option<_> = serde_json::from_value(variables).map_err(unreadable)?;
+        let variables: Option<_> = serde_json::from_value(variables).map_err(invalid_json_error)?;
         let prompt = Prompt {
-            template: text(&found, &["template"]),
+            template: first_field_as_string(&found, &["template"]),
             variables: variables.unwrap_or_default(),
         };
-        prompt.write().map_err(unreadable)
+        prompt.write().map_err(invalid_json_error)
     }
 
     /// Downloads the zip file of a skill.
     ///
     /// # Errors
     /// The file is too large, or the server rejects the request or does not respond.
-    pub async fn skill_file(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
+    pub async fn download_skill_zip(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
         let (mut answer, mut packed) = (self.stream(path, params).await?, Vec::new());
         while let Some(part) = answer.next().await? {
             packed.extend_from_slice(&part);
-            if packed.len() > skill::PACKED_MAX {
+            if packed.len() > skill::ZIP_BYTES_MAX {
                 return Err(ClientError::Refused(skill::InvalidSkill::TooLarge.to_string()));
             }
         }
@@ -167,13 +182,13 @@ impl Client {
     ///
     /// # Errors
     /// Another draft exists, or the server rejects the request or does not respond.
-    pub async fn draft_resource(&mut self, copy: &VersionCopy, replaces: bool) -> Result<()> {
+    pub async fn save_resource_draft(&mut self, copy: &ExportedAiVersion, replaces: bool) -> Result<()> {
         let version = [
             ("targetVersion", copy.version.as_str()),
             ("commitMsg", &copy.message),
         ];
         if copy.kind == Kind::Skill {
-            let [namespace, _] = named(copy.kind, &copy.namespace, "");
+            let [namespace, _] = resource_identity_params(copy.kind, &copy.namespace, "");
             let overwrite = ("overwrite", if replaces { "true" } else { "false" });
             let params = [
                 namespace,
@@ -183,12 +198,12 @@ impl Client {
                 ("version", &copy.version),
             ];
             return self
-                .upload_extension_file(&path(copy.kind, "/upload"), &params, &copy.content)
+                .upload_extension_file(&resource_route_path(copy.kind, "/upload"), &params, &copy.content)
                 .await
                 .map(drop);
         }
-        let prompt = Prompt::read(&copy.content).map_err(unreadable)?;
-        let variables = serde_json::to_string(&prompt.variables).map_err(unreadable)?;
+        let prompt = Prompt::read(&copy.content).map_err(invalid_json_error)?;
+        let variables = serde_json::to_string(&prompt.variables).map_err(invalid_json_error)?;
         let params = [
             version[0],
             version[1],
@@ -205,16 +220,22 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn change_resource(
         &mut self,
-        of: &VersionCopy,
+        of: &ExportedAiVersion,
         verb: Method,
         end: &str,
         params: &[(&str, &str)],
     ) -> Result<()> {
-        let params = [&named(of.kind, &of.namespace, &of.name)[..], params].concat();
-        self.own(verb, &path(of.kind, end), &params).await.map(drop)
+        let params = [
+            &resource_identity_params(of.kind, &of.namespace, &of.name)[..],
+            params,
+        ]
+        .concat();
+        self.request_extension(verb, &resource_route_path(of.kind, end), &params)
+            .await
+            .map(drop)
     }
 }
 
-fn unreadable(error: serde_json::Error) -> ClientError {
+fn invalid_json_error(error: serde_json::Error) -> ClientError {
     ClientError::Refused(format!("failed to parse a prompt: {error}"))
 }

@@ -6,7 +6,7 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Result, text};
+use super::{Client, ClientError, Key, Result, first_field_as_string};
 
 /// Settings of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -62,15 +62,16 @@ impl ServiceSettings {
 
     /// Normalizes a selector to the form of [`ServiceSettings::selector`]. Servers add their own fields to the
     /// submitted value.
-    pub fn selector_of(selector: &Value) -> String {
-        match text(selector, &["type"]).as_str() {
+    pub fn normalize_selector(selector: &Value) -> String {
+        match first_field_as_string(selector, &["type"]).as_str() {
             "" | "none" => String::new(),
-            kind => json!({"expression": text(selector, &["expression"]), "type": kind}).to_string(),
+            kind => json!({"expression": first_field_as_string(selector, &["expression"]), "type": kind})
+                .to_string(),
         }
     }
 
     /// Parses a response of API v3, or of the API v1 catalog.
-    fn of(found: &Value) -> ServiceSettings {
+    fn from_api_json(found: &Value) -> ServiceSettings {
         let service = found.get("service").unwrap_or(found);
         let named = found.get("clusterMap").and_then(Value::as_object);
         let named = named.into_iter().flatten().map(|(name, row)| (name.clone(), row));
@@ -78,10 +79,10 @@ impl ServiceSettings {
         let listed = listed
             .into_iter()
             .flatten()
-            .map(|row| (text(row, &["name"]), row));
+            .map(|row| (first_field_as_string(row, &["name"]), row));
         let all = named
             .chain(listed)
-            .map(|(name, row)| (name, ClusterSettings::of(row)));
+            .map(|(name, row)| (name, ClusterSettings::from_api_json(row)));
         let mut clusters: BTreeMap<_, _> = all.collect();
         let cluster_names = clusters.keys().cloned().collect();
         clusters.retain(|_, cluster| *cluster != ClusterSettings::default());
@@ -90,8 +91,8 @@ impl ServiceSettings {
             ephemeral: service.get("ephemeral").and_then(Value::as_bool),
             // Nacos stores a 32-bit float, and some responses contain 0.30000001192092896 for 0.3.
             protect_threshold: threshold.map_or(0.0, shortest_f32_decimal),
-            metadata: metadata(service),
-            selector: ServiceSettings::selector_of(&service["selector"]),
+            metadata: parse_metadata(service),
+            selector: ServiceSettings::normalize_selector(&service["selector"]),
             clusters,
             cluster_names,
         }
@@ -100,9 +101,9 @@ impl ServiceSettings {
 
 impl ClusterSettings {
     /// The checker in the form of [`ClusterSettings::checker`]: with all fields of its type, sorted by name.
-    pub fn checker_of(checker: &Value) -> String {
+    pub fn normalize_checker(checker: &Value) -> String {
         let mut fields = BTreeMap::new();
-        let kind = text(checker, &["type"]).to_ascii_uppercase();
+        let kind = first_field_as_string(checker, &["type"]).to_ascii_uppercase();
         if kind == "HTTP" {
             fields.extend([
                 ("expectedResponseCode", json!(200)),
@@ -119,29 +120,30 @@ impl ClusterSettings {
 
     /// `TCP`, `HTTP`, `MYSQL` or `NONE`.
     pub fn checker_type(&self) -> String {
-        text(
+        first_field_as_string(
             &serde_json::from_str(&self.checker).unwrap_or_default(),
             &["type"],
         )
     }
 
-    fn of(row: &Value) -> ClusterSettings {
+    fn from_api_json(row: &Value) -> ClusterSettings {
         // Nacos 1 returns both fields, with the value in the first.
-        let port = text(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
+        let port = first_field_as_string(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
         ClusterSettings {
-            checker: ClusterSettings::checker_of(&row["healthChecker"]),
+            checker: ClusterSettings::normalize_checker(&row["healthChecker"]),
             check_port: port.parse().unwrap_or(80),
-            use_instance_port: text(row, &["useInstancePortForCheck", "useIPPort4Check"]) != "false",
-            metadata: metadata(row),
+            use_instance_port: first_field_as_string(row, &["useInstancePortForCheck", "useIPPort4Check"])
+                != "false",
+            metadata: parse_metadata(row),
         }
     }
 }
 
-fn metadata(row: &Value) -> BTreeMap<String, String> {
+fn parse_metadata(row: &Value) -> BTreeMap<String, String> {
     let metadata = &row["metadata"];
     let names = metadata.as_object().into_iter().flat_map(|all| all.keys());
     names
-        .map(|name| (name.clone(), text(metadata, &[name])))
+        .map(|name| (name.clone(), first_field_as_string(metadata, &[name])))
         .collect()
 }
 
@@ -160,8 +162,11 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
-        let params = super::services::params(key);
-        let found = match self.modern(Method::GET, "/v3/admin/ns/service", &params).await {
+        let params = super::services::service_params(key);
+        let found = match self
+            .request_v3(Method::GET, "/v3/admin/ns/service", &params)
+            .await
+        {
             Ok(Some(found)) => Ok(found),
             // `/v1/ns/service` does not return health check ports.
             Ok(None) => {
@@ -171,7 +176,7 @@ impl Client {
             Err(error) => Err(error),
         };
         match found {
-            Ok(found) => Ok(Some(ServiceSettings::of(&found))),
+            Ok(found) => Ok(Some(ServiceSettings::from_api_json(&found))),
             Err(ClientError::NotFound(_)) => Ok(None),
             // Nacos 1 responds with status 500.
             Err(ClientError::Refused(why)) if why.ends_with("is not found!") => Ok(None),
@@ -185,7 +190,11 @@ impl Client {
     /// The server does not respond.
     pub async fn is_ephemeral_service(&mut self, key: Key<'_>) -> Result<Option<bool>> {
         match self
-            .request_v1_json(Method::GET, "/v2/ns/service", &super::services::params(key))
+            .request_v1_json(
+                Method::GET,
+                "/v2/ns/service",
+                &super::services::service_params(key),
+            )
             .await
         {
             Ok(found) => Ok(found["data"]["ephemeral"].as_bool()),
@@ -217,12 +226,12 @@ mod tests {
                 "DEFAULT": {"healthChecker": null, "metadata": null},
             },
         });
-        let settings = ServiceSettings::of(&old);
-        assert_eq!(settings, ServiceSettings::of(&modern));
+        let settings = ServiceSettings::from_api_json(&old);
+        assert_eq!(settings, ServiceSettings::from_api_json(&modern));
         assert_eq!(settings.protect_threshold.to_string(), "0.3");
         assert_eq!(settings.cluster_names, ["BJ", "DEFAULT"]);
         assert_eq!(settings.clusters.keys().collect::<Vec<_>>(), ["BJ"]);
         assert_eq!(settings.clusters["BJ"].check_port, 81);
-        assert!(ServiceSettings::of(&json!({"selector": {"type": "none"}})).is_default());
+        assert!(ServiceSettings::from_api_json(&json!({"selector": {"type": "none"}})).is_default());
     }
 }

@@ -6,14 +6,14 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Client, ClientError, Key, Result, rows, text};
+use super::{Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
 use domain::model::address;
 
 /// Maximum number of instances changed with one request.
 const INSTANCES_PER_REQUEST: usize = 500;
 
 /// Number of rows per page.
-const PAGE: &str = "500";
+const SERVICE_LIST_PAGE_SIZE: &str = "500";
 
 /// A service in a list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -85,7 +85,7 @@ pub struct ServiceInstance {
     row: Value,
 }
 
-pub(super) fn params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn service_params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -117,12 +117,12 @@ impl Client {
             let page = [
                 ("namespaceId", namespace),
                 ("pageNo", &number),
-                ("pageSize", PAGE),
+                ("pageSize", SERVICE_LIST_PAGE_SIZE),
             ];
             let wanted = vec![("serviceNameParam", pattern), ("ignoreCase", "true")];
             let modern = [page.to_vec(), wanted].concat();
             let answer = match self
-                .modern(Method::GET, "/v3/admin/ns/service/list", &modern)
+                .request_v3(Method::GET, "/v3/admin/ns/service/list", &modern)
                 .await?
             {
                 Some(answer) => answer,
@@ -131,12 +131,12 @@ impl Client {
                         .await?
                 }
             };
-            let (items, total) = rows(&answer);
+            let (items, total) = page_rows_and_total(&answer);
             found.extend(items.iter().map(|row| Service {
-                group: text(row, &["groupName"]),
-                name: text(row, &["name"]),
-                instances: text(row, &["ipCount"]),
-                healthy: text(row, &["healthyInstanceCount"]),
+                group: first_field_as_string(row, &["groupName"]),
+                name: first_field_as_string(row, &["name"]),
+                instances: first_field_as_string(row, &["ipCount"]),
+                healthy: first_field_as_string(row, &["healthyInstanceCount"]),
             }));
             if items.is_empty() || found.len() as u64 >= total {
                 break;
@@ -154,13 +154,13 @@ impl Client {
         let Some(clusters) = self.clusters(key).await? else {
             // r-nacos: this is the list for applications, which omits disabled instances.
             let answer = self
-                .request_v1_json(Method::GET, "/v1/ns/instance/list", &params(key))
+                .request_v1_json(Method::GET, "/v1/ns/instance/list", &service_params(key))
                 .await?;
             return Ok(instances(answer.get("hosts").cloned().unwrap_or_default()));
         };
         let mut found: Vec<Instance> = Vec::new();
         for cluster in clusters {
-            let instances = match self.instances_of(key, &cluster).await {
+            let instances = match self.instances_in_cluster(key, &cluster).await {
                 // The last instance of the cluster was deregistered in the meantime.
                 Err(ClientError::NotFound(_)) => continue,
                 instances => instances?,
@@ -183,7 +183,7 @@ impl Client {
             Ok(None) => Ok(Some(Vec::new())),
             // During startup, a server knows the persistent instances before it knows all clusters. Without a cluster
             // name, rnacos lists all instances or reports why it cannot. Nacos 3 would list only the cluster DEFAULT.
-            Err(error @ ClientError::Refused(_)) => match self.server_info().await?.release() {
+            Err(error @ ClientError::Refused(_)) => match self.server_info().await?.major_minor_version() {
                 (0, _) => Ok(Some(vec![String::new()])),
                 _ => Err(error),
             },
@@ -191,18 +191,18 @@ impl Client {
         }
     }
 
-    async fn instances_of(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
+    async fn instances_in_cluster(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
             let page = [
                 ("clusterName", cluster),
                 ("pageNo", number.as_str()),
-                ("pageSize", PAGE),
+                ("pageSize", SERVICE_LIST_PAGE_SIZE),
             ];
-            let params = [params(key), page.to_vec()].concat();
+            let params = [service_params(key), page.to_vec()].concat();
             let modern = self
-                .modern(Method::GET, "/v3/admin/ns/instance/list", &params)
+                .request_v3(Method::GET, "/v3/admin/ns/instance/list", &params)
                 .await?;
             let answer = match modern {
                 // API v3 does not paginate this list.
@@ -213,9 +213,9 @@ impl Client {
                         .await?
                 }
             };
-            let (items, total) = rows(&answer);
+            let (items, total) = page_rows_and_total(&answer);
             let is_last = items.is_empty();
-            found.extend(items.iter().map(instance));
+            found.extend(items.iter().map(parse_instance));
             if is_last || found.len() as u64 >= total {
                 break;
             }
@@ -241,7 +241,7 @@ impl Client {
             ("metadata", metadata),
             ("ephemeral", "false"),
         ];
-        self.change_instance(Method::POST, &[params(key), instance.to_vec()].concat())
+        self.change_instance(Method::POST, &[service_params(key), instance.to_vec()].concat())
             .await
     }
 
@@ -266,16 +266,18 @@ impl Client {
                 ("clusterName", cluster),
                 ("ephemeral", "false"),
             ];
-            self.change_instance(Method::DELETE, &[params(key), instance.to_vec()].concat())
+            self.change_instance(Method::DELETE, &[service_params(key), instance.to_vec()].concat())
                 .await?;
         }
         Ok(())
     }
 
     async fn change_instance(&mut self, verb: Method, params: &[(&str, &str)]) -> Result<()> {
-        let done = self.modern(verb.clone(), "/v3/admin/ns/instance", params).await?;
+        let done = self
+            .request_v3(verb.clone(), "/v3/admin/ns/instance", params)
+            .await?;
         if done.is_none() {
-            self.old(verb, "/v1/ns/instance", params).await?;
+            self.request_v1(verb, "/v1/ns/instance", params).await?;
         }
         Ok(())
     }
@@ -284,9 +286,9 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn instances_at(&mut self, address: &str) -> Result<Vec<ServiceInstance>> {
+    pub async fn instances_at_address(&mut self, address: &str) -> Result<Vec<ServiceInstance>> {
         let found = self
-            .own(
+            .request_extension(
                 Method::GET,
                 "/v3/console/rnacos/machines",
                 &[("address", address), ("exact", "true"), ("warn", "true")],
@@ -296,11 +298,14 @@ impl Client {
         let placed = |row: &Value| ServiceInstance {
             service: format!(
                 "{}/{}/{}",
-                text(row, &["namespaceId"]),
-                text(row, &["groupName"]),
-                text(row, &["serviceName"])
+                first_field_as_string(row, &["namespaceId"]),
+                first_field_as_string(row, &["groupName"]),
+                first_field_as_string(row, &["serviceName"])
             ),
-            address: address::join(&text(row, &["ip"]), text(row, &["port"])),
+            address: address::join_host_port(
+                &first_field_as_string(row, &["ip"]),
+                first_field_as_string(row, &["port"]),
+            ),
             is_enabled: is(row, "enabled"),
             // Version 0.3 does not report this field.
             is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
@@ -319,7 +324,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn enable(
+    pub async fn set_instances_enabled(
         &mut self,
         chosen: &[&ServiceInstance],
         is_enabled: bool,
@@ -336,7 +341,7 @@ impl Client {
             ];
             params.extend(seconds.as_deref().map(|seconds| ("seconds", seconds)));
             let done = self
-                .own(Method::PUT, "/v3/console/rnacos/instances", &params)
+                .request_extension(Method::PUT, "/v3/console/rnacos/instances", &params)
                 .await?;
             count += done.get("count").and_then(Value::as_u64).unwrap_or_default();
         }
@@ -354,19 +359,19 @@ fn matches_wildcards(name: &str, pattern: &str) -> bool {
 
 fn instances(rows: Value) -> Vec<Instance> {
     let rows = rows.as_array().cloned().unwrap_or_default();
-    rows.iter().map(instance).collect()
+    rows.iter().map(parse_instance).collect()
 }
 
-fn instance(row: &Value) -> Instance {
+fn parse_instance(row: &Value) -> Instance {
     Instance {
-        ip: text(row, &["ip"]),
-        port: text(row, &["port"]),
-        cluster: text(row, &["clusterName"]),
-        weight: text(row, &["weight"]),
-        healthy: text(row, &["healthy"]),
-        enabled: text(row, &["enabled"]),
-        ephemeral: text(row, &["ephemeral"]),
+        ip: first_field_as_string(row, &["ip"]),
+        port: first_field_as_string(row, &["port"]),
+        cluster: first_field_as_string(row, &["clusterName"]),
+        weight: first_field_as_string(row, &["weight"]),
+        healthy: first_field_as_string(row, &["healthy"]),
+        enabled: first_field_as_string(row, &["enabled"]),
+        ephemeral: first_field_as_string(row, &["ephemeral"]),
         metadata: row.get("metadata").cloned().unwrap_or_default(),
-        site: text(row, &["site"]),
+        site: first_field_as_string(row, &["site"]),
     }
 }

@@ -13,10 +13,10 @@ use super::{ClientError, Result, error_responses};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 
 /// Age from which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU time.
-const TOKEN_AGE: Duration = Duration::from_mins(1);
+const TOKEN_ASSUMED_EXPIRY_AGE: Duration = Duration::from_mins(1);
 
 /// The token that servers with authentication disabled return for invalid credentials.
-const NO_TOKEN: &str = "AUTH_DISABLED";
+const AUTH_DISABLED_TOKEN: &str = "AUTH_DISABLED";
 
 /// Credentials for the server.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ pub struct HttpResponse {
 
 impl HttpResponse {
     /// The body as text.
-    pub fn text(&self) -> String {
+    pub fn body_text(&self) -> String {
         String::from_utf8_lossy(&self.body).trim().to_owned()
     }
 }
@@ -141,7 +141,7 @@ impl Transport {
         Transport::with_route(
             Route {
                 tls,
-                ..Route::to(url)
+                ..Route::direct(url)
             },
             login,
         )
@@ -176,13 +176,13 @@ impl Transport {
     }
 
     /// Calls `on_warning` with each warning that the server returns for an applied change.
-    pub fn with_warnings(mut self, on_warning: fn(&str)) -> Transport {
+    pub fn with_warning_handler(mut self, on_warning: fn(&str)) -> Transport {
         self.on_warning = on_warning;
         self
     }
 
     /// Sets the read consistency level.
-    pub fn with_reads(mut self, reads: ReadConsistency) -> Transport {
+    pub fn with_read_consistency(mut self, reads: ReadConsistency) -> Transport {
         self.reads = reads;
         self
     }
@@ -197,7 +197,7 @@ impl Transport {
     ///
     /// # Errors
     /// [`ClientError::Unreachable`]. An error status is returned as a normal response.
-    pub(super) async fn ask(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
+    pub(super) async fn send_api_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         self.log_in().await?;
         let answer = self.request_without_login(asked).await?;
         if self.prepare_retry(answer.status) {
@@ -210,7 +210,7 @@ impl Transport {
     /// Sends a request with a body of this content type and reads the complete response.
     ///
     /// # Errors
-    /// As `Transport::ask`.
+    /// As `Transport::send_api_request`.
     pub(super) async fn request_with_body(
         &mut self,
         path: &str,
@@ -253,7 +253,7 @@ impl Transport {
     /// Sends a request and returns the body as a stream. An error response is read completely.
     ///
     /// # Errors
-    /// As `Transport::ask`.
+    /// As `Transport::send_api_request`.
     pub async fn stream(
         &mut self,
         path: &str,
@@ -287,16 +287,16 @@ impl Transport {
         match &self.login {
             Credentials::None | Credentials::Token(_) => false,
             Credentials::Password(..) => {
-                let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_AGE;
+                let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_ASSUMED_EXPIRY_AGE;
                 is_old && self.token.take().is_some()
             }
             // A node that has just started has not loaded its users yet, and reports that it is unavailable.
-            Credentials::Machine(folder, token_of)
+            Credentials::Machine(dir, token_of)
                 if is_unknown || status == StatusCode::SERVICE_UNAVAILABLE =>
             {
                 // Replace an existing token too: a node restart invalidates it.
                 let before = self.token.take();
-                self.token = token_of(folder);
+                self.token = token_of(dir);
                 self.token.is_some() && self.token != before
             }
             Credentials::Machine(..) => false,
@@ -319,15 +319,15 @@ impl Transport {
         self.logged_in = Instant::now();
         let mut logged_in = Ok(());
         for password in passwords {
-            logged_in = self.log_in_with(&name, &password).await;
-            if logged_in.is_ok() && self.token.as_deref() != Some(NO_TOKEN) {
+            logged_in = self.log_in_with_password(&name, &password).await;
+            if logged_in.is_ok() && self.token.as_deref() != Some(AUTH_DISABLED_TOKEN) {
                 break;
             }
         }
         logged_in
     }
 
-    async fn log_in_with(&mut self, name: &str, password: &str) -> Result<()> {
+    async fn log_in_with_password(&mut self, name: &str, password: &str) -> Result<()> {
         let params = [("username", name), ("password", password)];
         let mut asked = ApiRequest {
             verb: &Method::POST,
@@ -347,7 +347,7 @@ impl Transport {
             None => {
                 return Err(ClientError::NotAllowed(format!(
                     "the login of {name} failed: {}",
-                    error_responses::of_login(&answer)
+                    error_responses::login_failure_reason(&answer)
                 )));
             }
         }
@@ -367,7 +367,7 @@ impl Transport {
             .as_ref()
             .is_ok_and(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE)
         {
-            let why = error_responses::of_response(&refusal);
+            let why = error_responses::error_from_response(&refusal);
             (self.on_warning)(&format!(
                 "warning: the data may be stale, because the node could not confirm it with a leader ({why})"
             ));
@@ -378,7 +378,7 @@ impl Transport {
     }
 
     async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
-        let request = self.request(asked);
+        let request = self.build_request(asked);
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
         Ok(self.http.stream(request).await?)
     }
@@ -393,7 +393,7 @@ impl Transport {
             .header("accessToken", token)
     }
 
-    fn request(&self, asked: ApiRequest<'_>) -> http::Result<Request<Bytes>> {
+    fn build_request(&self, asked: ApiRequest<'_>) -> http::Result<Request<Bytes>> {
         let ApiRequest {
             verb,
             path,
@@ -419,7 +419,7 @@ impl Transport {
     }
 }
 
-fn encoded(params: &[(&str, &str)]) -> String {
+fn url_encode_params(params: &[(&str, &str)]) -> String {
     let mut form = form_urlencoded::Serializer::new(String::new());
     form.extend_pairs(params).finish()
 }
@@ -427,7 +427,7 @@ fn encoded(params: &[(&str, &str)]) -> String {
 /// Encodes a form body. Percent-encoding triples the size of Chinese text, so a large form escapes only its field
 /// separators.
 fn form_body(params: &[(&str, &str)]) -> String {
-    let form = encoded(params);
+    let form = url_encode_params(params);
     if form.len() <= error_responses::NACOS_FORM_BYTES_MAX {
         return form;
     }
@@ -442,7 +442,7 @@ fn with_query(path: &str, params: &[(&str, &str)]) -> String {
     if params.is_empty() {
         return path.to_owned();
     }
-    format!("{path}?{}", encoded(params))
+    format!("{path}?{}", url_encode_params(params))
 }
 
 async fn read_response(answer: Response<Body>) -> Result<HttpResponse> {

@@ -24,12 +24,12 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::grpc::GrpcChannel;
-use super::{Client, ClientError, Instance, Key, Result, broken};
+use super::{Client, ClientError, Instance, Key, Result, grpc_connection_error};
 
 /// Client version that commands send to the server.
-const VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
+const CLI_CLIENT_VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
 /// Client version of a cluster that syncs with the server.
-pub const FOLLOWER: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"));
+pub const SYNC_CLIENT_VERSION: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"));
 /// Timeout for the server to register the connection after the setup request.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which the client polls whether the connection is registered.
@@ -41,7 +41,7 @@ const QUEUED_MESSAGES_MAX: usize = 16;
 
 /// Purpose of a connection. Nacos accepts subscriptions only on a naming connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Module {
+pub enum ConnectionModule {
     /// Configs.
     Config,
     /// Services.
@@ -109,20 +109,24 @@ impl Client {
     ///
     /// # Errors
     /// The login failed, the server did not respond, or the crate was built without the feature `grpc`.
-    pub async fn listen(&mut self, module: Module) -> Result<WatchConnection> {
-        self.listen_as(VERSION, module).await
+    pub async fn open_watch_connection(&mut self, module: ConnectionModule) -> Result<WatchConnection> {
+        self.open_named_watch_connection(CLI_CLIENT_VERSION, module).await
     }
 
     /// Opens a connection for notifications under a program name that operators see in client lists.
     ///
     /// # Errors
     /// As [`Client::listen`].
-    pub async fn listen_as(&mut self, program: &'static str, module: Module) -> Result<WatchConnection> {
+    pub async fn open_named_watch_connection(
+        &mut self,
+        program: &'static str,
+        module: ConnectionModule,
+    ) -> Result<WatchConnection> {
         let (mut calls, token) = self.transport.connect_grpc().await?;
-        ask(&mut calls, "", &ServerCheckRequest::default()).await?;
+        send_grpc_request(&mut calls, "", &ServerCheckRequest::default()).await?;
         let module = match module {
-            Module::Config => "config",
-            Module::Naming => "naming",
+            ConnectionModule::Config => "config",
+            ConnectionModule::Naming => "naming",
         };
         let setup = ConnectionSetupRequest {
             client_version: program.into(),
@@ -131,7 +135,7 @@ impl Client {
         };
         let (answers, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
         let first = answers.send(request_payload(&setup, &[], "")).await;
-        first.map_err(|error| broken(&error))?;
+        first.map_err(|error| grpc_connection_error(&error))?;
         let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
         let asker = RequestSender { calls, token };
         let (mut task, checker) = (JoinSet::new(), asker.clone());
@@ -169,14 +173,14 @@ impl WatchConnection {
     async fn wait_until_registered(&mut self) -> Result<()> {
         let mut cause = String::new();
         let known = async {
-            while let Err(error) = self.asker.ask(&HealthCheckRequest::default()).await {
+            while let Err(error) = self.asker.send_grpc_request(&HealthCheckRequest::default()).await {
                 cause = format!(" ({error})");
                 tokio::time::sleep(REGISTRATION_POLL_INTERVAL).await;
             }
         };
         let known = tokio::time::timeout(REGISTRATION_TIMEOUT, known).await;
         known.map_err(|_| {
-            broken(&format_args!(
+            grpc_connection_error(&format_args!(
                 "the server did not accept the connection within 5 s{cause}"
             ))
         })
@@ -212,16 +216,18 @@ impl WatchConnection {
     pub async fn next(&mut self) -> Result<ChangeNotification> {
         loop {
             let push = self.pushes.recv().await;
-            let push = push.ok_or_else(|| broken(&"the stream was closed"))??;
+            let push = push.ok_or_else(|| grpc_connection_error(&"the stream was closed"))??;
             let news = match push.type_name() {
                 ClientDetectionRequest::TYPE => {
-                    self.acknowledge::<ClientDetectionResponse<'_>>(&push).await?;
+                    self.acknowledge_push::<ClientDetectionResponse<'_>>(&push)
+                        .await?;
                     None
                 }
                 ConfigChangeNotifyRequest::TYPE => {
-                    self.acknowledge::<ConfigChangeNotifyResponse<'_>>(&push).await?;
+                    self.acknowledge_push::<ConfigChangeNotifyResponse<'_>>(&push)
+                        .await?;
                     let request: ConfigChangeNotifyRequest<'_> =
-                        push.read().map_err(|error| broken(&error))?;
+                        push.read().map_err(|error| grpc_connection_error(&error))?;
                     Some(ChangeNotification::Config(ConfigName {
                         namespace: request.tenant.into_owned(),
                         group: request.group.into_owned(),
@@ -229,17 +235,21 @@ impl WatchConnection {
                     }))
                 }
                 NotifySubscriberRequest::TYPE => {
-                    self.acknowledge::<NotifySubscriberResponse<'_>>(&push).await?;
-                    let request: NotifySubscriberRequest<'_> = push.read().map_err(|error| broken(&error))?;
+                    self.acknowledge_push::<NotifySubscriberResponse<'_>>(&push)
+                        .await?;
+                    let request: NotifySubscriberRequest<'_> =
+                        push.read().map_err(|error| grpc_connection_error(&error))?;
                     let info = request.service_info;
                     Some(ChangeNotification::Service {
                         group: info.group_name.to_string(),
                         service: info.name.to_string(),
-                        instances: instances(info),
+                        instances: instances_from_service_info(info),
                     })
                 }
                 ConnectResetRequest::TYPE => {
-                    return Err(broken(&"the server asked its clients to reconnect"));
+                    return Err(grpc_connection_error(
+                        &"the server asked its clients to reconnect",
+                    ));
                 }
                 _ => None,
             };
@@ -249,10 +259,13 @@ impl WatchConnection {
         }
     }
 
-    async fn acknowledge<'p, R: Response<'p> + Message>(&self, push: &'p Payload) -> Result<()> {
-        let asked: Ack<'p> = push.read().map_err(|error| broken(&error))?;
+    async fn acknowledge_push<'p, R: Response<'p> + Message>(&self, push: &'p Payload) -> Result<()> {
+        let asked: Ack<'p> = push.read().map_err(|error| grpc_connection_error(&error))?;
         let answer = payload(&R::ok().with_request_id(asked.request_id));
-        self.answers.send(answer).await.map_err(|error| broken(&error))
+        self.answers
+            .send(answer)
+            .await
+            .map_err(|error| grpc_connection_error(&error))
     }
 }
 
@@ -275,8 +288,9 @@ impl RequestSender {
             config_listen_contexts: asked.collect(),
             ..ConfigBatchListenRequest::default()
         };
-        let answer = self.ask(&asked).await?;
-        let answer: ConfigChangeBatchListenResponse<'_> = answer.read().map_err(|error| broken(&error))?;
+        let answer = self.send_grpc_request(&asked).await?;
+        let answer: ConfigChangeBatchListenResponse<'_> =
+            answer.read().map_err(|error| grpc_connection_error(&error))?;
         let changed = answer.changed_configs.into_iter().map(|config| ConfigName {
             namespace: config.tenant.into_owned(),
             group: config.group.into_owned(),
@@ -297,30 +311,34 @@ impl RequestSender {
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let answer = self.ask(&asked).await?;
-        let answer: SubscribeServiceResponse<'_> = answer.read().map_err(|error| broken(&error))?;
-        Ok(answer.service_info.map(instances).unwrap_or_default())
+        let answer = self.send_grpc_request(&asked).await?;
+        let answer: SubscribeServiceResponse<'_> =
+            answer.read().map_err(|error| grpc_connection_error(&error))?;
+        Ok(answer
+            .service_info
+            .map(instances_from_service_info)
+            .unwrap_or_default())
     }
 
     /// Sends health checks until one fails, and returns that error.
     async fn run_health_checks(mut self) -> Result<Infallible> {
         loop {
             tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
-            let checked = self.ask(&HealthCheckRequest::default()).await;
-            checked.map_err(|error| broken(&error))?;
+            let checked = self.send_grpc_request(&HealthCheckRequest::default()).await;
+            checked.map_err(|error| grpc_connection_error(&error))?;
         }
     }
 
-    pub(super) async fn ask<M: Message>(&mut self, message: &M) -> Result<Payload> {
-        ask(&mut self.calls, &self.token, message).await
+    pub(super) async fn send_grpc_request<M: Message>(&mut self, message: &M) -> Result<Payload> {
+        send_grpc_request(&mut self.calls, &self.token, message).await
     }
 }
 
 /// Sends a request. A rejection is returned as an error.
-async fn ask<M: Message>(calls: &mut GrpcChannel, token: &str, message: &M) -> Result<Payload> {
+async fn send_grpc_request<M: Message>(calls: &mut GrpcChannel, token: &str, message: &M) -> Result<Payload> {
     let request = request_payload(message, &[("accessToken", token)], "");
     let answer = calls.request(request).await?;
-    let ack: Ack<'_> = answer.read().map_err(|error| broken(&error))?;
+    let ack: Ack<'_> = answer.read().map_err(|error| grpc_connection_error(&error))?;
     if ack.result_code == SUCCESS {
         return Ok(answer);
     }
@@ -331,7 +349,7 @@ async fn ask<M: Message>(calls: &mut GrpcChannel, token: &str, message: &M) -> R
     })
 }
 
-fn instances(info: ServiceInfo<'_>) -> Vec<Instance> {
+fn instances_from_service_info(info: ServiceInfo<'_>) -> Vec<Instance> {
     let found = info.hosts.into_iter().map(|host| Instance {
         ip: host.ip.into_owned(),
         port: host.port.to_string(),

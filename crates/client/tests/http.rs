@@ -17,10 +17,10 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
-const HELLO: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhello";
+const HELLO_RESPONSE: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhello";
 
 /// Reads the head of a request; empty at the end of the connection.
-async fn head(socket: &mut (impl AsyncBufReadExt + Unpin)) -> String {
+async fn read_request_head(socket: &mut (impl AsyncBufReadExt + Unpin)) -> String {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
         if socket.read_line(&mut head).await.unwrap_or(0) == 0 {
@@ -33,7 +33,7 @@ async fn head(socket: &mut (impl AsyncBufReadExt + Unpin)) -> String {
 async fn serve_connection(socket: impl AsyncRead + AsyncWrite + Unpin, answer: impl Fn(&str) -> String) {
     let mut socket = BufReader::new(socket);
     loop {
-        let asked = head(&mut socket).await;
+        let asked = read_request_head(&mut socket).await;
         if asked.is_empty() {
             break;
         }
@@ -49,7 +49,7 @@ async fn serve_connection(socket: impl AsyncRead + AsyncWrite + Unpin, answer: i
 }
 
 /// Starts a server that responds to each request with `answer`. Returns its address and its connection count.
-async fn server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
+async fn start_test_server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = listener.local_addr().expect("an address");
     let count = Arc::new(AtomicUsize::new(0));
@@ -64,7 +64,7 @@ async fn server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
 }
 
 fn route(at: SocketAddr) -> Route {
-    Route::to(Url::parse(&format!("http://{at}/nacos/")).expect("a URL"))
+    Route::direct(Url::parse(&format!("http://{at}/nacos/")).expect("a URL"))
 }
 
 fn get(path: &str) -> Request<Bytes> {
@@ -73,17 +73,24 @@ fn get(path: &str) -> Request<Bytes> {
 
 #[tokio::test]
 async fn connection_is_reused_and_replaced_when_closed() {
-    let (at, count) = server(|_| HELLO.to_owned()).await;
+    let (at, count) = start_test_server(|_| HELLO_RESPONSE.to_owned()).await;
     let mut client = HttpClient::new(route(at)).expect("a client");
     for _ in 0..20 {
-        assert_eq!(client.ask(get("/v1")).await.expect("an answer").body(), "hello");
+        assert_eq!(
+            client.send_and_read(get("/v1")).await.expect("an answer").body(),
+            "hello"
+        );
     }
     assert_eq!(count.load(Relaxed), 1);
 
-    let (at, count) = server(|_| HELLO.replace("\r\n\r\n", "\r\nconnection: gone\r\n\r\n")).await;
+    let (at, count) =
+        start_test_server(|_| HELLO_RESPONSE.replace("\r\n\r\n", "\r\nconnection: gone\r\n\r\n")).await;
     let mut client = HttpClient::new(route(at)).expect("a client");
     for _ in 0..20 {
-        assert_eq!(client.ask(get("/v1")).await.expect("an answer").body(), "hello");
+        assert_eq!(
+            client.send_and_read(get("/v1")).await.expect("an answer").body(),
+            "hello"
+        );
         tokio::task::yield_now().await;
     }
     assert!(count.load(Relaxed) > 1);
@@ -91,7 +98,7 @@ async fn connection_is_reused_and_replaced_when_closed() {
 
 #[tokio::test]
 async fn prefix_and_host_are_added_and_redirects_not_followed() {
-    let (at, _) = server(|asked| {
+    let (at, _) = start_test_server(|asked| {
         assert!(asked.starts_with("GET /nacos/v1?a=b HTTP/1.1\r\n"), "{asked}");
         assert!(asked.contains("host: 127.0.0.1:"), "{asked}");
         "HTTP/1.1 302 Found\r\nlocation: http://169.254.169.254/\r\ncontent-length: 0\r\n\r\n".to_owned()
@@ -99,14 +106,14 @@ async fn prefix_and_host_are_added_and_redirects_not_followed() {
     .await;
     let answer = HttpClient::new(route(at))
         .expect("a client")
-        .ask(get("/v1?a=b"))
+        .send_and_read(get("/v1?a=b"))
         .await;
     assert_eq!(answer.expect("an answer").status(), 302);
 }
 
 #[tokio::test]
 async fn forbidden_address_is_not_contacted() {
-    let (at, count) = server(|_| HELLO.to_owned()).await;
+    let (at, count) = start_test_server(|_| HELLO_RESPONSE.to_owned()).await;
     let guarded = Route {
         rule: AddressRule::new(|address, _| !address.is_loopback()),
         ..route(at)
@@ -116,35 +123,38 @@ async fn forbidden_address_is_not_contacted() {
         ..guarded.clone()
     };
     for route in [guarded, proxied] {
-        let refused = HttpClient::new(route).expect("a client").ask(get("/")).await;
+        let refused = HttpClient::new(route)
+            .expect("a client")
+            .send_and_read(get("/"))
+            .await;
         assert!(matches!(refused, Err(HttpError::Forbidden { .. })), "{refused:?}");
     }
     assert_eq!(count.load(Relaxed), 0);
 }
 
 #[tokio::test]
-async fn time_and_size_are_limited() {
-    let (at, _) = server(|asked| match asked {
+async fn timeout_and_body_size_limit_are_enforced() {
+    let (at, _) = start_test_server(|asked| match asked {
         slow if slow.contains("/slow") => "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhe".to_owned(),
         silent if silent.contains("/silent") => String::new(),
-        _ => HELLO.to_owned(),
+        _ => HELLO_RESPONSE.to_owned(),
     })
     .await;
     let mut route = route(at);
     route.limits.answer = Duration::from_millis(100);
     route.limits.body_bytes = 4;
     let mut client = HttpClient::new(route).expect("a client");
-    let large = client.ask(get("/large")).await;
+    let large = client.send_and_read(get("/large")).await;
     assert_eq!(large.expect_err("too large"), HttpError::TooLarge(4));
-    let slow = client.ask(get("/slow")).await;
+    let slow = client.send_and_read(get("/slow")).await;
     assert!(matches!(slow, Err(HttpError::Broken(_))), "{slow:?}");
-    let silent = client.ask(get("/silent")).await;
+    let silent = client.send_and_read(get("/silent")).await;
     assert!(matches!(silent, Err(HttpError::NoAnswer { .. })), "{silent:?}");
 }
 
 #[tokio::test]
 async fn proxy_receives_absolute_url_and_credentials() {
-    let (at, _) = server(|asked| {
+    let (at, _) = start_test_server(|asked| {
         assert!(
             asked.starts_with("GET http://nacos.test:8848/nacos/v1 HTTP/1.1\r\n"),
             "{asked}"
@@ -153,39 +163,46 @@ async fn proxy_receives_absolute_url_and_credentials() {
             asked.contains("proxy-authorization: Basic bWU6c2VjcmV0\r\n"),
             "{asked}"
         );
-        HELLO.to_owned()
+        HELLO_RESPONSE.to_owned()
     })
     .await;
     let proxied = Route {
         proxy: Some(Url::parse(&format!("http://me:secret@{at}")).expect("a URL")),
-        ..Route::to(nacos_url("http://nacos.test/nacos").expect("a URL"))
+        ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
     };
-    let answer = HttpClient::new(proxied).expect("a client").ask(get("/v1")).await;
+    let answer = HttpClient::new(proxied)
+        .expect("a client")
+        .send_and_read(get("/v1"))
+        .await;
     assert_eq!(answer.expect("an answer").body(), "hello");
 }
 
 #[tokio::test]
 async fn proxy_login_is_retried_without_decoding() {
     // The password is `%41`.
-    let (at, _) = server(
-        |asked| match asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {
-            true => HELLO.to_owned(),
-            false => "HTTP/1.1 407 Proxy Authentication Required\r\ncontent-length: 0\r\n\r\n".to_owned(),
-        },
-    )
-    .await;
+    let (at, _) =
+        start_test_server(
+            |asked| match asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {
+                true => HELLO_RESPONSE.to_owned(),
+                false => "HTTP/1.1 407 Proxy Authentication Required\r\ncontent-length: 0\r\n\r\n".to_owned(),
+            },
+        )
+        .await;
     for (password, status) in [("%41", 200), ("%2541", 200), ("%42", 407)] {
         let proxied = Route {
             proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),
-            ..Route::to(nacos_url("http://nacos.test/nacos").expect("a URL"))
+            ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
         };
-        let answer = HttpClient::new(proxied).expect("a client").ask(get("/v1")).await;
+        let answer = HttpClient::new(proxied)
+            .expect("a client")
+            .send_and_read(get("/v1"))
+            .await;
         assert_eq!(answer.expect("an answer").status(), status, "{password}");
     }
 }
 
 /// A response whose body is the value of this request header.
-fn echo(asked: &str, header: &str) -> String {
+fn echo_header_response(asked: &str, header: &str) -> String {
     let value = asked
         .lines()
         .find_map(|line| line.strip_prefix(&format!("{header}: ")));
@@ -209,7 +226,7 @@ async fn tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketA
         let (socket, _) = listener.accept().await.expect("a connection");
         // The client may reject the certificate.
         if let Ok(socket) = TlsAcceptor::from(Arc::new(config)).accept(socket).await {
-            serve_connection(socket, |asked| echo(asked, "host")).await;
+            serve_connection(socket, |asked| echo_header_response(asked, "host")).await;
         }
     });
     at
@@ -218,8 +235,8 @@ async fn tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketA
 #[tokio::test]
 async fn tls_is_tunneled_through_proxy() {
     let certificate = rcgen::generate_simple_self_signed(["nacos.test".to_owned()]).expect("a certificate");
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("ca.pem");
+    let dir = tempfile::tempdir().expect("a folder");
+    let file = dir.path().join("ca.pem");
     std::fs::write(&file, certificate.cert.pem()).expect("a file");
     let target = tls_server(certificate).await;
     let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -228,7 +245,7 @@ async fn tls_is_tunneled_through_proxy() {
         let (socket, _) = proxy.accept().await.expect("a connection");
         let mut socket = BufReader::new(socket);
         assert!(
-            head(&mut socket)
+            read_request_head(&mut socket)
                 .await
                 .starts_with("CONNECT nacos.test:443 HTTP/1.1\r\n")
         );
@@ -247,15 +264,18 @@ async fn tls_is_tunneled_through_proxy() {
     let proxied = Route {
         tls: Some(Tls::new(&files).expect("an authority")),
         proxy: Some(Url::parse(&format!("http://{at}")).expect("a URL")),
-        ..Route::to(Url::parse("https://nacos.test").expect("a URL"))
+        ..Route::direct(Url::parse("https://nacos.test").expect("a URL"))
     };
-    let answer = HttpClient::new(proxied).expect("a client").ask(get("/v1")).await;
+    let answer = HttpClient::new(proxied)
+        .expect("a client")
+        .send_and_read(get("/v1"))
+        .await;
     assert_eq!(answer.expect("an answer").body(), "nacos.test");
 }
 
 #[tokio::test]
 async fn host_header_omits_default_port() {
-    let (at, _) = server(|asked| echo(asked, "host")).await;
+    let (at, _) = start_test_server(|asked| echo_header_response(asked, "host")).await;
     for (url, host) in [
         ("http://a.test:80", "a.test"),
         ("http://a.test:443", "a.test:443"),
@@ -264,15 +284,18 @@ async fn host_header_omits_default_port() {
     ] {
         let proxied = Route {
             proxy: Some(route(at).url),
-            ..Route::to(Url::parse(url).expect("a URL"))
+            ..Route::direct(Url::parse(url).expect("a URL"))
         };
-        let answer = HttpClient::new(proxied).expect("a client").ask(get("/")).await;
+        let answer = HttpClient::new(proxied)
+            .expect("a client")
+            .send_and_read(get("/"))
+            .await;
         assert_eq!(answer.expect("an answer").body(), host);
     }
 }
 
 /// A self-signed certificate that is marked as a CA, as `openssl req -x509` creates it.
-fn self_signed(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::CertifiedKey<rcgen::KeyPair> {
+fn self_signed_certificate(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::CertifiedKey<rcgen::KeyPair> {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     let mut content = rcgen::CertificateParams::new(names).expect("names");
     content.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -286,23 +309,35 @@ fn self_signed(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::CertifiedKey
 #[tokio::test]
 async fn pinned_certificate_is_checked_for_name_and_validity() {
     const LOOPBACK: &str = "127.0.0.1";
-    const VALID: [i32; 2] = [2000, 3000];
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("trusted.pem");
-    let twin = self_signed("a", &[LOOPBACK], VALID).cert.pem();
+    const VALID_YEARS: [i32; 2] = [2000, 3000];
+    let dir = tempfile::tempdir().expect("a folder");
+    let file = dir.path().join("trusted.pem");
+    let twin = self_signed_certificate("a", &[LOOPBACK], VALID_YEARS).cert.pem();
     for (shown, is_in_file, refusal) in [
-        (self_signed("a", &[LOOPBACK], VALID), true, None),
-        (self_signed(LOOPBACK, &[], VALID), true, None),
-        (self_signed("a", &[LOOPBACK], VALID), false, Some("UnknownIssuer")),
-        (self_signed("a", &[], VALID), true, Some("not valid for name")),
+        (self_signed_certificate("a", &[LOOPBACK], VALID_YEARS), true, None),
+        (self_signed_certificate(LOOPBACK, &[], VALID_YEARS), true, None),
         (
-            self_signed(LOOPBACK, &["a"], VALID),
+            self_signed_certificate("a", &[LOOPBACK], VALID_YEARS),
+            false,
+            Some("UnknownIssuer"),
+        ),
+        (
+            self_signed_certificate("a", &[], VALID_YEARS),
             true,
             Some("not valid for name"),
         ),
-        (self_signed("a", &[LOOPBACK], [2000, 2001]), true, Some("Expired")),
         (
-            self_signed("a", &[LOOPBACK], [2999, 3000]),
+            self_signed_certificate(LOOPBACK, &["a"], VALID_YEARS),
+            true,
+            Some("not valid for name"),
+        ),
+        (
+            self_signed_certificate("a", &[LOOPBACK], [2000, 2001]),
+            true,
+            Some("Expired"),
+        ),
+        (
+            self_signed_certificate("a", &[LOOPBACK], [2999, 3000]),
             true,
             Some("NotValidYet"),
         ),
@@ -320,9 +355,12 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
         let at = tls_server(shown).await;
         let secured = Route {
             tls: Some(Tls::new(&files).expect("a certificate")),
-            ..Route::to(Url::parse(&format!("https://{at}")).expect("a URL"))
+            ..Route::direct(Url::parse(&format!("https://{at}")).expect("a URL"))
         };
-        let answer = HttpClient::new(secured).expect("a client").ask(get("/")).await;
+        let answer = HttpClient::new(secured)
+            .expect("a client")
+            .send_and_read(get("/"))
+            .await;
         match (answer, refusal) {
             (Ok(_), None) => {}
             (Err(error), Some(why)) if error.to_string().contains(why) => {}
@@ -370,7 +408,11 @@ fn url_credentials_are_percent_decoded() {
     ] {
         let url = Url::parse(&format!("http://{written}@a.test")).expect(written);
         let basic = format!("Basic {}", BASE64_STANDARD.encode(sent));
-        assert_eq!(url.login.expect("a login").basic(), basic, "{written}");
+        assert_eq!(
+            url.login.expect("a login").basic_auth_header(),
+            basic,
+            "{written}"
+        );
     }
 }
 

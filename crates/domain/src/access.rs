@@ -2,7 +2,7 @@
 //!
 //! This module contains plain values without I/O or clock. `state` keeps a [`Directory`] in the replicated state, and
 //! `service::access` uses it to check each request. A user has roles, a role has permissions, and a permission allows
-//! reading or writing all resources that match a pattern such as `dev:*:config/*`. The role [`ADMINISTRATOR`] has all
+//! reading or writing all resources that match a pattern such as `dev:*:config/*`. The role [`ADMINISTRATOR_ROLE`] has all
 //! permissions.
 
 mod api_token;
@@ -17,16 +17,17 @@ mod secrets;
 mod token;
 mod visible;
 
-pub use api_token::{ApiToken, TokenHash, name_of as token_name_of, new_token};
-pub use denied::Denied;
+pub use api_token::{ApiToken, TokenHash, new_token, token_name_from_user_name as token_name_of};
+pub use denied::AccessDenied;
 pub use directory::{
-    ADMINISTRATOR, Directory, DirectoryChange, DirectoryError, ENTRIES_MAX, Edit, NAME_BYTES_MAX, User,
+    ADMINISTRATOR_ROLE, Directory, DirectoryChange, DirectoryEdit, DirectoryError, ENTRIES_MAX,
+    NAME_BYTES_MAX, User,
 };
 pub use external::{Account, ExternalLogin, ExternalUser, LDAP, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleSessionClaims, RevokedSessions};
 pub use resource::{Action, Actions, Kind, Resource};
-pub use secrets::{CONFIGURED_SECRETS_MAX, FormerSecret, SECRET_TEXT_MAX, SecretsChange, TokenSecrets};
-pub use token::{Claims, KeyError, TokenError, TokenKeys, encoded};
+pub use secrets::{CONFIGURED_SECRETS_MAX, FormerSecret, SECRET_LENGTH_MAX, SecretsChange, TokenSecrets};
+pub use token::{Claims, KeyError, TokenError, TokenKeys, encode_base64};
 pub use visible::VisibilityFilter;

@@ -25,13 +25,13 @@ use serde_json::{Map, Value};
 pub type Object = Map<String, Value>;
 
 /// A string field of an object; `None` if it is missing, not a string, or blank.
-pub fn text<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
+pub fn string_field<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
     let text = object.get(name)?.as_str()?;
     (!text.trim().is_empty()).then_some(text)
 }
 
 /// An array field of an object; empty if it is missing.
-pub fn list<'a>(object: &'a Object, name: &str) -> &'a [Value] {
+pub fn array_field<'a>(object: &'a Object, name: &str) -> &'a [Value] {
     object
         .get(name)
         .and_then(Value::as_array)
@@ -46,11 +46,11 @@ pub fn without_nulls(mut object: Object) -> Object {
 
 /// Extracts the name from `NAME::VERSION`, the service name of an MCP server or agent version. Both parts may contain
 /// colons, so two pairs can produce the same string. The service belongs to the pair with the longest name.
-pub fn name_in_service(service: &str) -> Option<&str> {
+pub fn name_from_service_name(service: &str) -> Option<&str> {
     service.rsplit_once("::").map(|(name, _)| name)
 }
 
 /// Formats a timestamp for the AI registry: `2026-11-22T10:10:48Z`.
-pub fn utc(ms: i64) -> String {
-    format!("{}Z", crate::model::date_time(ms).replace(' ', "T"))
+pub fn format_utc_timestamp(ms: i64) -> String {
+    format!("{}Z", crate::model::format_date_time(ms).replace(' ', "T"))
 }

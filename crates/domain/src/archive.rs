@@ -68,17 +68,17 @@ impl<W: Write> Writer<W> {
     /// # Errors
     /// Writing to the destination fails.
     pub fn add(&mut self, about: &ConfigDescriptor, content: &[u8]) -> io::Result<()> {
-        let path = paths::of(&about.group, &about.data_id);
+        let path = paths::entry_path(&about.group, &about.data_id);
         let is_usual = path == paths::standard_path(&about.group, &about.data_id)
-            && ManifestFormat::of(&about.data_id).is_none();
+            && ManifestFormat::from_file_name(&about.data_id).is_none();
         let is_encrypted = !about.attributes.encrypted_data_key.is_empty();
         if self.form == ManifestFormat::V1 && (is_encrypted || !is_usual) {
             self.left_out
                 .push_str(&format!("{}/{}\r\n", about.group, about.data_id));
             return Ok(());
         }
-        self.form.add(about, &path, &mut self.manifest);
-        self.entry(&path, content)
+        self.form.append_config(about, &path, &mut self.manifest);
+        self.write_entry(&path, content)
     }
 
     /// Writes the manifest and finishes the archive.
@@ -90,17 +90,17 @@ impl<W: Write> Writer<W> {
         if !left_out.is_empty() {
             let why = "These configs were skipped. The export format (export=true) cannot store the key of an encrypted \
                  config, or certain config names. Export them with exportV2=true.\r\n\r\n";
-            self.entry(SKIPPED_CONFIGS_ENTRY, format!("{why}{left_out}").as_bytes())?;
+            self.write_entry(SKIPPED_CONFIGS_ENTRY, format!("{why}{left_out}").as_bytes())?;
         }
         let manifest = std::mem::take(&mut self.manifest);
         // Nacos adds the V1 manifest only if it is not empty.
         if !manifest.is_empty() {
-            self.entry(self.form.name(), self.form.finish(manifest).as_bytes())?;
+            self.write_entry(self.form.name(), self.form.finish(manifest).as_bytes())?;
         }
         self.zip.finish()?.flush()
     }
 
-    fn entry(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
+    fn write_entry(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
         let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
         self.zip.start_file(name, options)?;
         self.zip.write_all(content)
@@ -138,21 +138,21 @@ pub struct EntryLocation {
     stored_bytes: u64,
     crc32: u32,
     /// `None` for an unsupported compression method, and for encrypted entries.
-    method: Option<Method>,
+    method: Option<EntryCompression>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Method {
+enum EntryCompression {
     Stored,
     Deflated,
 }
 
 impl EntryLocation {
-    fn of(entry: &ZipFile<'_, Box<dyn Source>>) -> Option<EntryLocation> {
+    fn from_zip_entry(entry: &ZipFile<'_, Box<dyn Source>>) -> Option<EntryLocation> {
         let method = match entry.compression() {
             _ if entry.encrypted() => None,
-            CompressionMethod::Stored => Some(Method::Stored),
-            CompressionMethod::Deflated => Some(Method::Deflated),
+            CompressionMethod::Stored => Some(EntryCompression::Stored),
+            CompressionMethod::Deflated => Some(EntryCompression::Deflated),
             _ => None,
         };
         Some(EntryLocation {
@@ -196,22 +196,24 @@ impl Archive {
             let entry = zip.by_index_raw(place).map_err(unreadable)?;
             if !entry.is_dir() {
                 let name = entry.name().map_err(unreadable)?;
-                let name = paths::normal(&paths::decoded(entry.name_raw(), &name).unwrap_or((*name).into()));
-                let place = EntryLocation::of(&entry)
+                let name = paths::normalize_path(
+                    &paths::decode_entry_name(entry.name_raw(), &name).unwrap_or((*name).into()),
+                );
+                let place = EntryLocation::from_zip_entry(&entry)
                     .ok_or_else(|| ArchiveError::NoZip(format!("{name} has no content")))?;
                 names.push((place, name));
             }
         }
         let mut source = zip.into_inner();
-        let root = paths::root(names.iter().map(|(_, name)| name.as_str()));
+        let root = paths::find_root_directory(names.iter().map(|(_, name)| name.as_str()));
         let of_root = |name: &str| name.strip_prefix(&*root).map(str::to_owned);
         // If an archive has both manifests, the first one is used, as in Nacos.
         let listed = names
             .iter()
-            .find_map(|(place, name)| Some((*place, ManifestFormat::of(&of_root(name)?)?)));
+            .find_map(|(place, name)| Some((*place, ManifestFormat::from_file_name(&of_root(name)?)?)));
         let mut manifest = match listed {
             Some((place, form)) => {
-                let text = read(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::NoZip)?;
+                let text = read_entry(&mut source, place, MANIFEST_BYTES_MAX).map_err(ArchiveError::NoZip)?;
                 form.read(&text, names.len() - 1)
                     .map_err(ArchiveError::Manifest)?
             }
@@ -222,11 +224,11 @@ impl Archive {
             let path = of_root(&name);
             if path
                 .as_deref()
-                .is_some_and(|path| ManifestFormat::of(path).is_some() || path == ".ignore")
+                .is_some_and(|path| ManifestFormat::from_file_name(path).is_some() || path == ".ignore")
             {
                 continue;
             }
-            match path.and_then(|path| manifest.take(&path)) {
+            match path.and_then(|path| manifest.take_descriptor(&path)) {
                 Some(about) => configs.push((place, about)),
                 None => unrecognized.push(name),
             }
@@ -250,7 +252,7 @@ impl Archive {
     }
 
     /// Entries that are not configs or not in the manifest, and names in the manifest without an entry.
-    pub fn unrecognized(&self) -> &[String] {
+    pub fn unrecognized_entries(&self) -> &[String] {
         &self.unrecognized
     }
 
@@ -271,14 +273,14 @@ impl Archive {
         bytes_max: usize,
     ) -> Result<(ConfigDescriptor, String), String> {
         let (place, about) = self.configs.get(position).ok_or("archive entry not found")?;
-        let content = read(&mut self.source, *place, bytes_max as u64)?;
+        let content = read_entry(&mut self.source, *place, bytes_max as u64)?;
         let content = String::from_utf8(content).map_err(|_| "the content is not valid UTF-8")?;
         Ok((about.clone(), content))
     }
 }
 
 /// Reads at most `bytes_max` bytes of an entry, regardless of its declared size.
-fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> Result<Vec<u8>, String> {
+fn read_entry(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> Result<Vec<u8>, String> {
     let method = place
         .method
         .ok_or("the archive entry is encrypted or uses an unsupported compression method")?;
@@ -288,8 +290,8 @@ fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> R
     let stored = source.take(place.stored_bytes);
     let mut content = Vec::new();
     let read = match method {
-        Method::Stored => stored.take(bytes_max + 1).read_to_end(&mut content),
-        Method::Deflated => DeflateDecoder::new(stored)
+        EntryCompression::Stored => stored.take(bytes_max + 1).read_to_end(&mut content),
+        EntryCompression::Deflated => DeflateDecoder::new(stored)
             .take(bytes_max + 1)
             .read_to_end(&mut content),
     };
@@ -307,7 +309,7 @@ fn read(source: &mut Box<dyn Source>, place: EntryLocation, bytes_max: u64) -> R
 }
 
 /// Infers the name of a config's type from its Data ID.
-pub fn kind_of(data_id: &str) -> &'static str {
+pub fn infer_config_type_name(data_id: &str) -> &'static str {
     ConfigType::from_file_name(data_id).as_str()
 }
 

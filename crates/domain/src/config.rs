@@ -1,7 +1,7 @@
 //! The config domain model, without I/O.
 //!
 //! - [`Entry`] contains the data that readers of a config need, prepared once per write. [`Gray`] is a gray version,
-//!   which only some clients see. [`History`] is an earlier version.
+//!   which only some clients see. [`ConfigHistoryRow`] is an earlier version.
 //! - [`Attributes`](crate::model::Attributes) is the metadata of a version.
 //! - [`change`] contains the rules for publishing and removing. They are pure functions, so all nodes that apply the
 //!   same log get the same configs. [`batch`] applies several changes atomically.
@@ -24,14 +24,16 @@ mod search;
 mod store;
 mod versions;
 
-pub use change::{Authorship, Edit, Expectation, ImportedChange, Publish, Removal, VersionSelector};
+pub use change::{
+    Authorship, ConfigChangeResult, ImportedChange, Publish, PublishPrecondition, Removal, VersionSelector,
+};
 pub use client_version::ClientConfigVersion;
 pub use entry::{ConfigId, Entry, EntryWithAuthor, HistoryPosition};
 pub use gray::{
     Client, ClientLabels, Gray, GrayError, GrayRule, GrayVersions, LABEL_PRIORITY, RULE_VERSION, RuleKind,
 };
 pub(crate) use history::POSITION_BITS;
-pub use history::{History, HistoryId, Operation, has_reason};
+pub use history::{ConfigHistoryRow, HistoryId, Operation, has_reason};
 pub use search::{Pattern, Query, has_searchable_content};
 pub use store::{SelectedVersion, Store};
 pub use versions::Versions;

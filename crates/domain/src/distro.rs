@@ -15,7 +15,7 @@
 //! whose digest differs. If a node is unreachable, the others thereby get its newest records from whichever node has
 //! them.
 //!
-//! **Grace period.** The records of a lost node are kept for [`GRACE_MS`] after any member last heard from it. The
+//! **Grace period.** The records of a lost node are kept for [`GRACE_PERIOD_MS`] after any member last heard from it. The
 //! members exchange that time. Afterwards a node drops the records only if it is connected to a majority of the
 //! members. Otherwise it may itself be partitioned, and would drop healthy instances.
 //!
@@ -26,8 +26,10 @@ mod protocol;
 mod responsible;
 
 pub use message::{IncompleteData, Message, OriginDigest};
-pub use protocol::{CLOCK_START_MS, Distro, DistroStats, GRACE_MS, OutgoingMessage, REDO_MS};
-pub use responsible::responsible;
+pub use protocol::{
+    CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage,
+};
+pub use responsible::responsible_member;
 
 #[cfg(test)]
 mod tests;

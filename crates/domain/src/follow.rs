@@ -45,20 +45,23 @@ pub use address::{
     AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
     reason_without_credentials,
 };
-pub use base::{BaseEntry, RegistryId, matching_registries};
-pub use consistency::{DifferenceTracker, difference};
-pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merged};
+pub use base::{RegistryId, SyncBaseEntry, matching_registries};
+pub use consistency::{DifferenceTracker, describe_difference};
+pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
 pub use new_names::NewNameSearch;
-pub use pauses::pause;
+pub use pauses::pause_after_comparison;
 pub use plan::{
-    Comparison, InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, SyncPlan, SyncRules,
+    InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
     WriteOperation, WriteTarget, instance_md5,
 };
 pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
-pub use task::{FollowRejection, Report, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, TEXT_BYTES_MAX};
-pub use three_way::{BaseMd5s, LOCAL_ONLY_REASON, Side, SyncStep, compare, is_conflict, mirror};
+pub use task::{
+    SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
+    SyncTask,
+};
+pub use three_way::{BaseMd5s, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
 
 #[cfg(test)]
 mod tests;

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use storage::Table;
 
 pub use action::Action;
-pub use copying::{Copier, CopyPolicy, Reference};
-pub use manual::{limits_markdown, markdown};
+pub use copying::{CopyOperation, CopyPolicy, ObjectReferences};
+pub use manual::{kinds_markdown, limits_markdown};
 pub use subject::AuditSubject;
 
 use crate::access;
@@ -155,7 +155,7 @@ pub enum SecretPart {
 
 /// The topic under which webhooks are notified of changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Topic {
+pub enum WebhookTopic {
     /// The `config` topic.
     Config,
     /// The `proposal` topic.
@@ -205,36 +205,41 @@ impl StoredKind {
         use StorageLocation::{Groups, Prefix, Tables};
         use tables as t;
         match self {
-            Membership => Tables(&[t::MEMBERSHIP, t::LEVEL]),
-            Session => Tables(&[t::SESSIONS, t::OUTCOMES]),
+            Membership => Tables(&[t::MEMBERSHIP, t::FEATURE_LEVEL]),
+            Session => Tables(&[t::SESSIONS, t::OPERATION_OUTCOMES]),
             Namespace => Tables(&[t::NAMESPACES]),
             Config => Tables(&[t::CONFIGS]),
-            Variant => Tables(&[t::GRAYS]),
+            Variant => Tables(&[t::GRAY_VERSIONS]),
             History => Tables(&[t::HISTORY_HEADS, t::HISTORY, t::HISTORY_DAYS]),
-            McpServer => Groups(&[mcp::VERSIONS, mcp::SERVERS, mcp::TOOLS, mcp::RESOURCES]),
-            Agent => Groups(&[agent::AGENTS, agent::CARDS]),
-            Prompt => Prefix(&[t::RESOURCES, t::CONTENTS], "prompt"),
-            Skill => Prefix(&[t::RESOURCES, t::CONTENTS], "skill"),
+            McpServer => Groups(&[
+                mcp::MCP_SUMMARY_GROUP,
+                mcp::MCP_SERVER_GROUP,
+                mcp::MCP_TOOLS_GROUP,
+                mcp::MCP_RESOURCES_GROUP,
+            ]),
+            Agent => Groups(&[agent::AGENT_SUMMARY_GROUP, agent::AGENT_CARD_GROUP]),
+            Prompt => Prefix(&[t::AI_RESOURCES, t::AI_RESOURCE_CONTENTS], "prompt"),
+            Skill => Prefix(&[t::AI_RESOURCES, t::AI_RESOURCE_CONTENTS], "skill"),
             Service => Tables(&[t::SERVICES, t::CLUSTERS]),
             Instance => Tables(&[t::INSTANCES]),
             Override => Tables(&[t::OVERRIDES]),
             Proposal => Tables(&[t::PROPOSALS, t::PROPOSAL_CONTENTS]),
-            ApprovalRule => Tables(&[t::RULES]),
-            SyntaxRule => Prefix(&[t::SWITCHES], document::SYNTAX),
-            NamespaceSetting => Prefix(&[t::SWITCHES], document::NAMESPACE),
-            Quota => Prefix(&[t::SWITCHES], document::QUOTA),
+            ApprovalRule => Tables(&[t::APPROVAL_RULES]),
+            SyntaxRule => Prefix(&[t::SWITCHES], document::SYNTAX_RULES_PREFIX),
+            NamespaceSetting => Prefix(&[t::SWITCHES], document::NAMESPACE_SETTINGS_PREFIX),
+            Quota => Prefix(&[t::SWITCHES], document::QUOTA_PREFIX),
             Switch => Tables(&[t::SWITCHES]),
-            Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK),
-            ClientLimit => Prefix(&[t::SWITCHES], document::LIMIT),
+            Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK_PREFIX),
+            ClientLimit => Prefix(&[t::SWITCHES], document::CLIENT_LIMIT_PREFIX),
             User => Tables(&[t::USERS, t::CREDENTIAL_INDEXES]),
             Role => Tables(&[t::ROLES]),
             Permission => Tables(&[t::PERMISSIONS]),
             Token => Tables(&[t::TOKENS]),
-            LoginSetting => Tables(&[t::SETTINGS]),
-            SigningSecret => Prefix(&[t::SETTINGS], "secret"),
+            LoginSetting => Tables(&[t::AUTH_SETTINGS]),
+            SigningSecret => Prefix(&[t::AUTH_SETTINGS], "secret"),
             Audit => Tables(&[t::AUDIT_HEAD, t::AUDIT]),
             Lock => Tables(&[t::LOCKS]),
-            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::COPIES]),
+            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::SYNCED_INSTANCES]),
         }
     }
 
@@ -263,7 +268,7 @@ impl StoredKind {
     }
 
     /// Returns the audit log actions that record changes to this kind.
-    pub fn actions(self) -> &'static [Action] {
+    pub fn audit_actions(self) -> &'static [Action] {
         use Action as A;
         match self {
             Namespace => &[A::NamespaceCreate, A::NamespaceUpdate, A::NamespaceDelete],
@@ -318,13 +323,13 @@ impl StoredKind {
     }
 
     /// Returns the webhook topic for changes to this kind; `None` if they are not audited.
-    pub fn topic(self) -> Option<Topic> {
+    pub fn topic(self) -> Option<WebhookTopic> {
         match self {
-            Config | Variant | McpServer | Agent => Some(Topic::Config),
-            Proposal => Some(Topic::Proposal),
+            Config | Variant | McpServer | Agent => Some(WebhookTopic::Config),
+            Proposal => Some(WebhookTopic::Proposal),
             Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
-            | Token | LoginSetting | Audit | Follow => Some(Topic::Administration),
+            | Token | LoginSetting | Audit | Follow => Some(WebhookTopic::Administration),
             Membership | Session | History | Instance | SigningSecret | Lock => None,
         }
     }
@@ -383,7 +388,7 @@ impl StoredKind {
     }
 
     /// Returns the limit on the number of objects of this kind.
-    pub fn limit(self) -> CountLimit {
+    pub fn count_limit(self) -> CountLimit {
         let count = |max, of, way_out| CountLimit::Count { max, of, way_out };
         match self {
             Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
@@ -397,7 +402,7 @@ impl StoredKind {
                 "combine patterns with `*`",
             ),
             NamespaceSetting => count(
-                crate::namespace::KEYS_MAX,
+                crate::namespace::ENVIRONMENT_SPECIFIC_KEYS_MAX,
                 "config keys marked as environment-specific per namespace",
                 "remove one from the list",
             ),
@@ -423,7 +428,7 @@ impl StoredKind {
                 "`rnacos skill rm NAME --keep N`",
             ),
             Proposal => count(
-                crate::proposal::OPEN_MAX,
+                crate::proposal::OPEN_PROPOSALS_MAX,
                 "open proposals",
                 "publish, reject or withdraw one",
             ),
@@ -449,8 +454,8 @@ impl StoredKind {
     }
 
     /// Returns the kind of a row; `None` for a table unknown to this version. Rows of MCP servers and agents are
-    /// reported as configs; see [`StoredKind::of_group`].
-    pub fn of_row(table: Table, key: &[u8]) -> Option<StoredKind> {
+    /// reported as configs; see [`StoredKind::from_config_group`].
+    pub fn from_row(table: Table, key: &[u8]) -> Option<StoredKind> {
         let mut owner = None;
         for &kind in StoredKind::ALL {
             match kind.storage_location() {
@@ -467,17 +472,17 @@ impl StoredKind {
     }
 
     /// Returns the kind of the row with this name in the switches table.
-    pub fn of_switch(name: &str) -> StoredKind {
-        StoredKind::of_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
+    pub fn from_switch_name(name: &str) -> StoredKind {
+        StoredKind::from_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
     }
 
     /// Whether the configs of this group store MCP servers or agents.
     pub fn is_ai_group(group: &str) -> bool {
-        StoredKind::of_group(group) != Config
+        StoredKind::from_config_group(group) != Config
     }
 
     /// The kind that the configs of this group belong to.
-    pub fn of_group(group: &str) -> StoredKind {
+    pub fn from_config_group(group: &str) -> StoredKind {
         let has_group = |kind: &StoredKind| matches!(kind.storage_location(), StorageLocation::Groups(groups) if groups.contains(&group));
         StoredKind::ALL.iter().copied().find(has_group).unwrap_or(Config)
     }

@@ -1,7 +1,7 @@
 //! Distributed locks: their holders, their queues, and the rules for changing them.
 //!
 //! This module contains plain values without I/O or clock. `state` keeps them in the replicated state. Leases also end
-//! through the log, at the request of the leader ([`Lock::end`]). Such a request names the log index of the grant or
+//! through the log, at the request of the leader ([`Lock::expire`]). Such a request names the log index of the grant or
 //! renewal that has expired. If the lock was renewed since, the index differs and the request has no effect.
 //!
 //! A request by the current holder is checked first, so a second `lock()` of the same owner never waits for itself.
@@ -31,15 +31,15 @@ pub enum Kind {
     NonReentrant,
 }
 
-impl Edit {
+impl LockEdit {
     /// The lock that a client's edit affects; `None` for lease expiry, which affects several.
-    pub fn lock(&self) -> Option<&LockKey> {
+    pub fn lock_key(&self) -> Option<&LockKey> {
         match self {
-            Edit::Acquire { lock, .. }
-            | Edit::Renew { lock, .. }
-            | Edit::Release { lock, .. }
-            | Edit::Leave { lock, .. } => Some(lock),
-            Edit::End(_) => None,
+            LockEdit::Acquire { lock, .. }
+            | LockEdit::Renew { lock, .. }
+            | LockEdit::Release { lock, .. }
+            | LockEdit::Leave { lock, .. } => Some(lock),
+            LockEdit::End(_) => None,
         }
     }
 }
@@ -129,7 +129,7 @@ pub struct LockRequester {
 
 /// A requested change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Edit {
+pub enum LockEdit {
     /// Acquires the lock or waits for it.
     Acquire {
         /// The lock.
@@ -215,7 +215,7 @@ impl Lock {
         self.holder.is_none() && self.waiters.is_empty()
     }
 
-    /// Acquires the lock or enqueues the client ([`Edit::Acquire`]). `index` is the log index of the entry.
+    /// Acquires the lock or enqueues the client ([`LockEdit::Acquire`]). `index` is the log index of the entry.
     pub fn acquire(
         &mut self,
         kind: Kind,
@@ -256,12 +256,18 @@ impl Lock {
                 token: index,
             };
         }
-        self.wait(place, asker, wait_ms, index)
+        self.enqueue_waiter(place, asker, wait_ms, index)
     }
 
-    fn wait(&mut self, place: Option<usize>, asker: LockRequester, wait_ms: u64, index: u64) -> LockOutcome {
+    fn enqueue_waiter(
+        &mut self,
+        place: Option<usize>,
+        asker: LockRequester,
+        wait_ms: u64,
+        index: u64,
+    ) -> LockOutcome {
         if wait_ms == 0 {
-            self.leave(&asker.owner, index);
+            self.cancel_wait(&asker.owner, index);
             return LockOutcome::Refused(LockRejection::Taken);
         }
         let waiter = Waiter {
@@ -286,7 +292,7 @@ impl Lock {
         }
     }
 
-    /// Releases the lock once ([`Edit::Release`]).
+    /// Releases the lock once ([`LockEdit::Release`]).
     pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockOutcome {
         let Some(holder) = self
             .holder
@@ -298,12 +304,12 @@ impl Lock {
         holder.count -= 1;
         let count = holder.count;
         if count == 0 {
-            self.free(index);
+            self.clear_holder(index);
         }
         LockOutcome::Released { count }
     }
 
-    /// Renews the holder's lease ([`Edit::Renew`]).
+    /// Renews the holder's lease ([`LockEdit::Renew`]).
     pub fn renew(&mut self, asker: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
         match &mut self.holder {
             Some(holder) if holder.owner == asker.owner => {
@@ -314,17 +320,17 @@ impl Lock {
         }
     }
 
-    /// Removes a client from the wait queue ([`Edit::Leave`]).
-    pub fn leave(&mut self, owner: &str, index: u64) {
+    /// Removes a client from the wait queue ([`LockEdit::Leave`]).
+    pub fn cancel_wait(&mut self, owner: &str, index: u64) {
         if let Some(place) = self.waiters.iter().position(|waiter| *waiter.owner == *owner) {
             self.remove_waiter(place, index);
         }
     }
 
-    /// Ends the expired lease, wait or offer that began at the log index `since` ([`Edit::End`]).
-    pub fn end(&mut self, since: u64, index: u64) {
+    /// Ends the expired lease, wait or offer that began at the log index `since` ([`LockEdit::End`]).
+    pub fn expire(&mut self, since: u64, index: u64) {
         if self.holder.as_ref().is_some_and(|holder| holder.renewed == since) {
-            self.free(index);
+            self.clear_holder(index);
         } else if self.offered == since && since != 0 {
             self.remove_waiter(0, index);
         } else if let Some(place) = self.waiters.iter().position(|waiter| waiter.since == since) {
@@ -332,7 +338,7 @@ impl Lock {
         }
     }
 
-    fn free(&mut self, index: u64) {
+    fn clear_holder(&mut self, index: u64) {
         self.holder = None;
         self.offered = if self.waiters.is_empty() { 0 } else { index };
     }
@@ -340,7 +346,7 @@ impl Lock {
     fn remove_waiter(&mut self, place: usize, index: u64) {
         self.waiters.remove(place);
         if place == 0 && self.holder.is_none() {
-            self.free(index);
+            self.clear_holder(index);
         }
     }
 }

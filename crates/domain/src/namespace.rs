@@ -15,7 +15,7 @@ use crate::model::NamespaceId;
 pub const NAMESPACES_MAX: usize = 10_000;
 
 /// Maximum number of configs in a namespace according to Nacos, which shows this number but does not enforce it.
-pub const QUOTA: u32 = 200;
+pub const NOMINAL_CONFIG_QUOTA: u32 = 200;
 
 /// A namespace created by a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub struct Summary {
     pub description: String,
     /// Number of configs in it.
     pub config_count: usize,
-    /// The nominal config quota that Nacos displays; see [`QUOTA`].
+    /// The nominal config quota that Nacos displays; see [`NOMINAL_CONFIG_QUOTA`].
     pub quota: u32,
     /// 0 for the default namespace, 2 for all others.
     pub kind: u8,
@@ -112,7 +112,7 @@ impl Namespaces {
                 name: NamespaceId::PUBLIC.into(),
                 description: String::new(),
                 config_count,
-                quota: QUOTA,
+                quota: NOMINAL_CONFIG_QUOTA,
                 kind: 0,
             });
         }
@@ -121,13 +121,13 @@ impl Namespaces {
             name: namespace.name.clone(),
             description: namespace.description.clone(),
             config_count,
-            quota: QUOTA,
+            quota: NOMINAL_CONFIG_QUOTA,
             kind: 2,
         })
     }
 
     /// IDs in list order: the default namespace first, then by creation time.
-    pub fn in_order(&self) -> Vec<NamespaceId> {
+    pub fn ordered_ids(&self) -> Vec<NamespaceId> {
         let mut made: Vec<_> = self
             .0
             .iter()
@@ -196,7 +196,7 @@ impl Namespaces {
 }
 
 /// Maximum number of config keys per namespace that can be marked as expected to differ between environments.
-pub const KEYS_MAX: usize = 200;
+pub const ENVIRONMENT_SPECIFIC_KEYS_MAX: usize = 200;
 
 /// A colour that distinguishes a namespace in the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -235,7 +235,7 @@ pub struct Settings {
 mod tests {
     use super::*;
 
-    fn wanted(id: &str, name: &str) -> NamespaceData {
+    fn namespace_data(id: &str, name: &str) -> NamespaceData {
         NamespaceData {
             id: NamespaceId::new(id),
             name: name.into(),
@@ -249,10 +249,13 @@ mod tests {
         let mut namespaces = Namespaces::default();
         for id in ["", "public", "null"] {
             assert_eq!(
-                namespaces.create(&wanted(id, "x"), 1),
+                namespaces.create(&namespace_data(id, "x"), 1),
                 Err(NamespaceError::BuiltIn)
             );
-            assert_eq!(namespaces.update(&wanted(id, "x")), Err(NamespaceError::BuiltIn));
+            assert_eq!(
+                namespaces.update(&namespace_data(id, "x")),
+                Err(NamespaceError::BuiltIn)
+            );
             assert_eq!(
                 namespaces.delete(&NamespaceId::new(id)),
                 Err(NamespaceError::BuiltIn)
@@ -276,22 +279,29 @@ mod tests {
     #[test]
     fn create_rename_list_and_delete() {
         let mut namespaces = Namespaces::default();
-        namespaces.create(&wanted("z", "first"), 1).expect("makes");
-        namespaces.create(&wanted("a", "second"), 2).expect("makes");
+        namespaces
+            .create(&namespace_data("z", "first"), 1)
+            .expect("makes");
+        namespaces
+            .create(&namespace_data("a", "second"), 2)
+            .expect("makes");
         assert_eq!(
-            namespaces.create(&wanted("z", "again"), 3),
+            namespaces.create(&namespace_data("z", "again"), 3),
             Err(NamespaceError::Exists)
         );
-        let order: Vec<_> = namespaces.in_order().iter().map(ToString::to_string).collect();
+        let order: Vec<_> = namespaces.ordered_ids().iter().map(ToString::to_string).collect();
         assert_eq!(order, ["public", "z", "a"]);
-        namespaces.update(&wanted("z", "new")).expect("renames");
+        namespaces.update(&namespace_data("z", "new")).expect("renames");
         assert_eq!(
             namespaces
                 .summary(&NamespaceId::new("z"), 0)
                 .map(|s| (s.name, s.kind)),
             Some(("new".into(), 2))
         );
-        assert_eq!(namespaces.update(&wanted("n", "x")), Err(NamespaceError::Missing));
+        assert_eq!(
+            namespaces.update(&namespace_data("n", "x")),
+            Err(NamespaceError::Missing)
+        );
         assert_eq!(namespaces.delete(&NamespaceId::new("z")), Ok(()));
         assert_eq!(
             namespaces.delete(&NamespaceId::new("z")),
@@ -304,11 +314,11 @@ mod tests {
         let mut namespaces = Namespaces::default();
         for number in 0..NAMESPACES_MAX {
             namespaces
-                .create(&wanted(&format!("n{number}"), "x"), number as u64)
+                .create(&namespace_data(&format!("n{number}"), "x"), number as u64)
                 .expect("makes");
         }
         assert_eq!(
-            namespaces.create(&wanted("more", "x"), 0),
+            namespaces.create(&namespace_data("more", "x"), 0),
             Err(NamespaceError::TooMany)
         );
     }

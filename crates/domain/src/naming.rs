@@ -11,7 +11,7 @@
 //!   sent all records of that bucket ([`BucketPage`]).
 //! - [`Registry`] contains the records of this node and replicas of those of all other nodes. Its inputs are client
 //!   requests, the time, changes from peers, and the replicated state (persistent instances and operator settings:
-//!   [`Overlay`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each reader.
+//!   [`OperatorSettings`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each reader.
 //!
 //! This module reads no clock, never blocks and does no I/O. The caller passes monotonic times in milliseconds, so a
 //! test can simulate many nodes in one loop.
@@ -44,26 +44,28 @@ mod view;
 mod wheel;
 
 pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
-pub use changes::{BUCKETS, Digest, bucket_of};
+pub use changes::{BUCKET_COUNT, Digest, bucket_index};
 pub use checker::{Checker, HttpCheck, InvalidChecker};
-pub use dns::{DnsEntry, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_order_for};
+pub use dns::{
+    DnsEntry, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client,
+};
 pub use health::HealthDetails;
 pub use instance::{
     DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
 };
 pub use overlay::{
-    ClusterMetadata, InstanceOverride, MetadataPatch, Overlay, OverridePatch, ServiceMetadata,
+    ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
 };
 pub use publishers::Publisher;
 pub use record::{Body, Origin, Owner, Record, RecordKey, Revision};
-pub use registry::{HeartbeatResult, Kind, Registration, Registry, RegistryEvent, WrongKind};
+pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
 pub use replica::{Batch, BatchRejected, Delta, DropProgress};
-pub use replicated::{Replicated, ServiceRejection};
+pub use replicated::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
 pub use stamp::{Clocks, LogicalTimes, Stamp, StampClock};
 pub use synced::LocalInstances;
 #[cfg(test)]
-pub(crate) use synced::merged_with_copy;
+pub(crate) use synced::merge_with_synced_instance;
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Cost of a write. A read costs 1.
 pub const WRITE_COST: u32 = 5;
 /// Each full block of this size in a response costs as much as a read.
-pub const COST_BYTES: usize = 64 << 10;
+pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
 /// Burst allowance of a limit: the requests allowed for this duration may pass without delay.
 const LIMIT_BURST: Duration = Duration::from_secs(10);
@@ -106,13 +106,13 @@ pub struct AdmissionController {
 
 impl AdmissionController {
     /// True while the node is under pressure.
-    pub fn has_pressure(&self) -> bool {
-        self.shares.has_pressure()
+    pub fn is_under_pressure(&self) -> bool {
+        self.shares.is_under_pressure()
     }
 
     /// False if every request would start immediately, so that callers can skip the check.
     pub fn is_needed(&self) -> bool {
-        self.has_pressure() || !self.limits.is_empty()
+        self.is_under_pressure() || !self.limits.is_empty()
     }
 
     /// Replaces the limits. Client usage is preserved for the limits that remain.
@@ -135,11 +135,11 @@ impl AdmissionController {
     }
 
     /// Decides on a request that arrives now, and charges its client unless the request is rejected.
-    pub fn decide(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
-        let by_share = self.shares.wait(request, now);
+    pub fn admit_request(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
+        let by_share = self.shares.required_delay(request, now);
         let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
         self.for_each_rate_limiter(request, |number, limit, pace, rate| {
-            let wait = pace.wait(now, 1, rate, LIMIT_BURST);
+            let wait = pace.required_delay(now, 1, rate, LIMIT_BURST);
             if limit.observes && !wait.is_zero() {
                 observed = Some(number);
             } else if wait > longest.0 {
@@ -153,7 +153,7 @@ impl AdmissionController {
         self.shares.charge(request.client, cost(request), now);
         self.for_each_rate_limiter(request, |_, limit, pace, rate| {
             // Requests above an observe-only limit are not throttled, so their debt would grow without bound.
-            if !limit.observes || pace.wait(now, 1, rate, LIMIT_BURST).is_zero() {
+            if !limit.observes || pace.required_delay(now, 1, rate, LIMIT_BURST).is_zero() {
                 pace.charge(now, 1, rate);
             }
         });
@@ -169,7 +169,7 @@ impl AdmissionController {
     }
 
     /// Decides on the `count`th connection of an address. Connections are never delayed.
-    pub fn decide_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
+    pub fn admit_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
         let mut verdict = AdmissionDecision::Go;
         for (number, network, limit) in &self.limits {
             let is_beyond = limit.connections.is_some_and(|max| count > max as usize);
@@ -194,7 +194,7 @@ impl AdmissionController {
         }
         for (number, network, limit) in &self.limits {
             let is_meant = network.is_none_or(|network| network.contains(request.client.address))
-                && limit.applies_to(request.user);
+                && limit.matches_user(request.user);
             let key = (*number, request.client);
             if !is_meant || (self.paces.len() >= CLIENTS_MAX && !self.paces.contains_key(&key)) {
                 continue;

@@ -9,7 +9,7 @@
 
 mod approval;
 mod attributes;
-mod ledger;
+mod index;
 mod proposed;
 pub mod resource;
 pub mod review;
@@ -22,9 +22,9 @@ use serde::{Deserialize, Serialize};
 
 pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
 pub use attributes::{AttributeChange, ProposedAttributes};
-pub use ledger::{
-    FINISHED_PROPOSALS_MAX, OPEN_MAX, OPEN_OF_AUTHOR_MAX, ProposalIndex, RETAINED_BYTES_MAX,
-    RETAINED_BYTES_PER_AUTHOR_MAX,
+pub use index::{
+    FINISHED_PROPOSALS_MAX, OPEN_PROPOSALS_MAX, OPEN_PROPOSALS_PER_AUTHOR_MAX, ProposalIndex,
+    RETAINED_BYTES_MAX, RETAINED_BYTES_PER_AUTHOR_MAX,
 };
 pub use proposed::{ProposedChange, PublishedVersion};
 pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
@@ -50,7 +50,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     schemars(rename = "ProposalPhase")
 )]
 #[serde(rename_all = "lowercase")]
-pub enum Phase {
+pub enum ProposalStatus {
     /// The proposal can be revised, approved and published.
     #[default]
     Open,
@@ -133,7 +133,7 @@ pub struct Proposal {
     /// The publishing schedule, if any.
     pub schedule: Option<Schedule>,
     /// Status of the proposal.
-    pub phase: Phase,
+    pub phase: ProposalStatus,
     /// The user who published, rejected or withdrew the proposal.
     pub ended_by: String,
     /// When the proposal finished, as Unix time in milliseconds.
@@ -266,7 +266,7 @@ pub enum Edit {
 
 impl Edit {
     /// ID of the affected proposal, and the expected revision if the edit has one.
-    pub fn of(&self) -> (Option<u64>, Option<u64>) {
+    pub fn target_id_and_revision(&self) -> (Option<u64>, Option<u64>) {
         match *self {
             Edit::Open { .. } | Edit::SetRules(_) => (None, None),
             Edit::Reject { id, .. }
@@ -335,15 +335,15 @@ pub enum ProposalError {
     /// A limit is reached.
     #[error("too many open proposals, or too many comments on this proposal")]
     TooMany,
-    /// The author has [`OPEN_OF_AUTHOR_MAX`] open proposals.
+    /// The author has [`OPEN_PROPOSALS_PER_AUTHOR_MAX`] open proposals.
     #[error(
-        "you have reached the limit of {OPEN_OF_AUTHOR_MAX} open proposals: publish or withdraw some; `rnacos config \
+        "you have reached the limit of {OPEN_PROPOSALS_PER_AUTHOR_MAX} open proposals: publish or withdraw some; `rnacos config \
          proposals` lists them"
     )]
     TooManyOwn,
-    /// There are [`OPEN_MAX`] open proposals.
+    /// There are [`OPEN_PROPOSALS_MAX`] open proposals.
     #[error(
-        "the limit of {OPEN_MAX} open proposals has been reached: publish, reject or withdraw some; `rnacos config \
+        "the limit of {OPEN_PROPOSALS_MAX} open proposals has been reached: publish, reject or withdraw some; `rnacos config \
          proposals` lists them"
     )]
     TooManyOpen,
@@ -385,12 +385,12 @@ impl Proposal {
     }
 
     /// The scheduled publishing time, as Unix time in milliseconds.
-    pub fn due_ms(&self) -> Option<i64> {
+    pub fn scheduled_time_ms(&self) -> Option<i64> {
         self.schedule.as_ref().map(|schedule| schedule.time.at_ms)
     }
 
     /// Whether the proposal changes a prompt or a skill.
-    pub fn has_resource(&self) -> bool {
+    pub fn changes_ai_resource(&self) -> bool {
         self.configs.iter().any(|one| one.resource_revision.is_some())
     }
 
@@ -406,8 +406,8 @@ impl Proposal {
     ///
     /// # Errors
     /// The proposal is finished, or has another revision.
-    pub fn check(&self, revision: Option<u64>) -> Result<()> {
-        if self.phase != Phase::Open {
+    pub fn check_open_revision(&self, revision: Option<u64>) -> Result<()> {
+        if self.phase != ProposalStatus::Open {
             return Err(ProposalError::Ended);
         }
         match revision {
@@ -456,7 +456,7 @@ impl Proposal {
     ///
     /// # Errors
     /// The proposal has too many comments.
-    pub fn comment(&mut self, text: String, who: Actor<'_>) -> Result<()> {
+    pub fn add_comment(&mut self, text: String, who: Actor<'_>) -> Result<()> {
         if self.comments.len() >= COMMENTS_MAX {
             return Err(ProposalError::TooMany);
         }
@@ -467,7 +467,7 @@ impl Proposal {
     /// Rejects the proposal. The reason is added as a comment, regardless of the comment limit.
     pub fn reject(&mut self, text: String, who: Actor<'_>) {
         self.push_comment(text, who);
-        self.end(Phase::Rejected, who);
+        self.finish(ProposalStatus::Rejected, who);
     }
 
     fn push_comment(&mut self, text: String, who: Actor<'_>) {
@@ -480,12 +480,12 @@ impl Proposal {
 
     /// Closes the proposal because it has stayed outdated.
     pub fn close(&mut self, who: Actor<'_>) {
-        self.end(Phase::Withdrawn, who);
+        self.finish(ProposalStatus::Withdrawn, who);
         "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
     }
 
     /// Finishes the proposal with this status.
-    pub fn end(&mut self, phase: Phase, who: Actor<'_>) {
+    pub fn finish(&mut self, phase: ProposalStatus, who: Actor<'_>) {
         self.phase = phase;
         self.schedule = None;
         self.error.clear();

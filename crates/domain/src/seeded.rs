@@ -87,7 +87,7 @@ pub enum Bug {
 
 /// Every bug by the value of `SEEDED_BUG`.
 #[cfg(feature = "seeded-bugs")]
-const NAMES: &[(&str, Bug)] = &[
+const BUGS_BY_NAME: &[(&str, Bug)] = &[
     ("stale-read", Bug::StaleRead),
     ("lost-ack", Bug::LostAck),
     ("double-apply", Bug::DoubleApply),
@@ -127,21 +127,21 @@ const NAMES: &[(&str, Bug)] = &[
 /// Returns whether this bug is enabled.
 #[cfg(not(feature = "seeded-bugs"))]
 #[must_use]
-pub const fn has(_bug: Bug) -> bool {
+pub const fn is_enabled(_bug: Bug) -> bool {
     false
 }
 
 /// Returns whether this bug is enabled.
 #[cfg(feature = "seeded-bugs")]
 #[must_use]
-pub fn has(bug: Bug) -> bool {
-    chosen() == Some(bug)
+pub fn is_enabled(bug: Bug) -> bool {
+    selected_bug() == Some(bug)
 }
 
 /// Milliseconds that this node adds to the time of a publish when applying it; always 0 without the feature.
 #[cfg(not(feature = "seeded-bugs"))]
 #[must_use]
-pub const fn applied_late_ms() -> i64 {
+pub const fn publish_time_skew_ms() -> i64 {
     0
 }
 
@@ -149,9 +149,9 @@ pub const fn applied_late_ms() -> i64 {
 /// [`Bug::AppliedApart`].
 #[cfg(feature = "seeded-bugs")]
 #[must_use]
-pub fn applied_late_ms() -> i64 {
+pub fn publish_time_skew_ms() -> i64 {
     let is_second = || std::env::var("RNACOS_RAFT_NODE_ID").is_ok_and(|id| id == "2");
-    i64::from(has(Bug::AppliedApart) && is_second())
+    i64::from(is_enabled(Bug::AppliedApart) && is_second())
 }
 
 /// Enables the bugs of the raft core.
@@ -161,7 +161,7 @@ pub const fn enable_in_raft(_config: &mut raft::Config) {}
 /// Enables the bugs of the raft core.
 #[cfg(feature = "seeded-bugs")]
 pub fn enable_in_raft(config: &mut raft::Config) {
-    let chosen = chosen();
+    let chosen = selected_bug();
     tracing::warn!(
         ?chosen,
         "this server was built with seeded bugs: use it for tests only"
@@ -177,11 +177,11 @@ pub fn enable_in_raft(config: &mut raft::Config) {
 /// # Panics
 /// There is no bug with this name. Ignoring a misspelt name would look as if the harness failed to find the bug.
 #[cfg(feature = "seeded-bugs")]
-fn chosen() -> Option<Bug> {
-    static CHOSEN: std::sync::OnceLock<Option<Bug>> = std::sync::OnceLock::new();
-    *CHOSEN.get_or_init(|| {
+fn selected_bug() -> Option<Bug> {
+    static SELECTED_BUG: std::sync::OnceLock<Option<Bug>> = std::sync::OnceLock::new();
+    *SELECTED_BUG.get_or_init(|| {
         let given = std::env::var("SEEDED_BUG").ok()?;
-        let known = NAMES.iter().find(|(name, _)| *name == given);
+        let known = BUGS_BY_NAME.iter().find(|(name, _)| *name == given);
         let Some((_, bug)) = known else {
             panic!("SEEDED_BUG={given}: no such bug")
         };

@@ -51,11 +51,11 @@ use std::sync::Arc;
 use raft::{Configuration, Index, LogBase, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
-pub use apply::{Applied, AppliedRange, ApplyError, first_id};
+pub use apply::{AppliedCommand, AppliedRange, ApplyError, first_id};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
-    IMPORTED_HISTORY_MAX, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
+    IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
     ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
@@ -69,10 +69,10 @@ pub use rows::{LAYOUT, RowError};
 
 use crate::model::NamespaceId;
 use crate::proposal::{ProposalIndex, Rules};
-use audit::Audit;
+use audit::AuditLogState;
 use dedup::Sessions;
 use heads::OrphanedHistories;
-use reader::View;
+use reader::InMemoryState;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
 pub const FEATURE_LEVEL_MAX: u32 = 5;
@@ -115,7 +115,7 @@ pub struct State {
     orphans: OrphanedHistories,
     /// Digest of the state at the applied point, compared between nodes.
     digest: Digest,
-    audit: Audit,
+    audit: AuditLogState,
     /// The approval rules: which configs can change only through approved proposals.
     rules: Rules,
     /// All proposals, by number.
@@ -174,7 +174,7 @@ impl State {
     /// See [`OpenError`]; nothing was changed.
     pub fn open_with_max_level(tables: Tables, supported: u32) -> Result<(State, Arc<Reader>), OpenError> {
         let loaded = LoadedState::read(&tables, supported)?;
-        let applied = tables.applied();
+        let applied = tables.applied_position();
         let point = DigestPoint::new(applied, loaded.digest);
         let reader = Arc::new(Reader::new(tables.clone(), loaded.view, point, loaded.level));
         reader.set_rules_and_proposals(&loaded.rules, &loaded.proposals);
@@ -199,7 +199,7 @@ impl State {
     }
 
     /// The last applied entry.
-    pub fn applied(&self) -> LogBase {
+    pub fn last_applied(&self) -> LogBase {
         self.applied
     }
 
@@ -235,8 +235,12 @@ impl State {
     /// # Errors
     /// If there is not enough free space, nothing is changed. After any other error, the state accepts no more entries,
     /// and a restart finishes or repeats the installation.
-    pub fn install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyError> {
-        let installed = self.try_install(snapshots, meta);
+    pub fn install_snapshot(
+        &mut self,
+        snapshots: &Snapshots,
+        meta: &SnapshotMeta,
+    ) -> Result<Vec<Event>, ApplyError> {
+        let installed = self.try_install_snapshot(snapshots, meta);
         match &installed {
             Err(ApplyError::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
             other => self.failed |= other.is_err(),
@@ -244,7 +248,11 @@ impl State {
         installed
     }
 
-    fn try_install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyError> {
+    fn try_install_snapshot(
+        &mut self,
+        snapshots: &Snapshots,
+        meta: &SnapshotMeta,
+    ) -> Result<Vec<Event>, ApplyError> {
         let file = snapshots.file(meta).ok_or(ApplyError::SnapshotGone {
             last: meta.last.index,
         })?;
@@ -272,7 +280,7 @@ impl State {
         self.sessions = loaded.sessions;
         self.membership = loaded.membership;
         self.level = loaded.level;
-        self.applied = self.tables.applied();
+        self.applied = self.tables.applied_position();
         self.orphans = loaded.orphans;
         self.digest = loaded.digest;
         self.audit = loaded.audit;
@@ -294,13 +302,13 @@ fn is_sole_voter(membership: Option<&(Index, Configuration)>) -> bool {
 
 /// The part of the tables that is kept in memory.
 struct LoadedState {
-    view: View,
+    view: InMemoryState,
     orphans: OrphanedHistories,
     sessions: Sessions,
     membership: Option<(Index, Configuration)>,
     level: u32,
     digest: Digest,
-    audit: Audit,
+    audit: AuditLogState,
     rules: Rules,
     proposals: ProposalIndex,
     locks: usize,
@@ -309,7 +317,7 @@ struct LoadedState {
 impl LoadedState {
     fn read(tables: &Tables, supported: u32) -> Result<LoadedState, OpenError> {
         let level = tables
-            .get(rows::LEVEL, rows::SINGLETON_KEY)?
+            .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?
             .map(rows::read_level)
             .transpose()?;
         let level = level.unwrap_or(FEATURE_LEVEL_MIN);
@@ -327,19 +335,19 @@ impl LoadedState {
         let sessions = LoadedState::read_sessions(tables)?;
         let audit = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
         let audit = audit.map(rows::audit::read_head).transpose()?.unwrap_or_default();
-        let (view, orphans, mut digest) = View::read(tables, is_sole_voter(membership.as_ref()))?;
+        let (view, orphans, mut digest) = InMemoryState::read(tables, is_sole_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_level(level);
-        digest += LoadedState::digest_of_naming(tables)?;
-        digest += LoadedState::digest_of(rows::resource::RESOURCES, tables)?;
+        digest += LoadedState::naming_digest(tables)?;
+        digest += LoadedState::table_digest(rows::resource::AI_RESOURCES, tables)?;
         let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());
         for table in rows::proposal::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
                 if table == rows::proposal::PROPOSALS {
-                    proposals.note(&rows::proposal::read_proposal(row)?);
-                } else if table == rows::proposal::RULES {
+                    proposals.record_proposal(&rows::proposal::read_proposal(row)?);
+                } else if table == rows::proposal::APPROVAL_RULES {
                     let namespace = NamespaceId::new(&String::from_utf8_lossy(&key));
                     rules.set(namespace, rows::proposal::read_rules(&row)?);
                 }
@@ -358,14 +366,14 @@ impl LoadedState {
             membership,
             level,
             digest,
-            audit: Audit::new(audit),
+            audit: AuditLogState::new(audit),
             rules,
             proposals,
             locks,
         })
     }
 
-    fn digest_of(table: Table, tables: &Tables) -> Result<Digest, OpenError> {
+    fn table_digest(table: Table, tables: &Tables) -> Result<Digest, OpenError> {
         let mut digest = Digest::default();
         for row in tables.scan(table, &[]) {
             let (key, row) = row?;
@@ -374,7 +382,7 @@ impl LoadedState {
         Ok(digest)
     }
 
-    fn digest_of_naming(tables: &Tables) -> Result<Digest, OpenError> {
+    fn naming_digest(tables: &Tables) -> Result<Digest, OpenError> {
         let mut digest = Digest::default();
         for table in rows::naming::TABLES.into_iter().chain(rows::follow::TABLES) {
             for row in tables.scan(table, &[]) {
@@ -392,9 +400,9 @@ impl LoadedState {
             let (node, session) = rows::read_session(&key, row)?;
             sessions.restore(node, session);
         }
-        for row in tables.scan(rows::OUTCOMES, &[]) {
+        for row in tables.scan(rows::OPERATION_OUTCOMES, &[]) {
             let (key, row) = row?;
-            let (node, outcomes) = rows::read_block(&key, row)?;
+            let (node, outcomes) = rows::read_outcome_block(&key, row)?;
             for (counter, outcome) in outcomes {
                 if !sessions.restore_outcome(node, counter, outcome) {
                     let why = format!("a command result of node {node} has no session");

@@ -48,7 +48,7 @@ impl Format {
 
     /// The format of a config. Without a type, it is inferred from the extension of the Data ID. `None` if any content
     /// is allowed.
-    pub fn of(kind: ConfigType, data_id: &str) -> Option<Format> {
+    pub fn for_config(kind: ConfigType, data_id: &str) -> Option<Format> {
         let kind = match kind {
             ConfigType::Text | ConfigType::Unset => ConfigType::from_file_name(data_id),
             kind => kind,
@@ -143,7 +143,7 @@ struct PositionedError {
 
 impl PositionedError {
     /// Creates an error at a byte offset.
-    fn at(text: &str, byte: usize, why: impl Into<String>) -> PositionedError {
+    fn at_byte_offset(text: &str, byte: usize, why: impl Into<String>) -> PositionedError {
         let before = text.as_bytes().get(..byte).unwrap_or(text.as_bytes());
         let line_begin = before
             .iter()
@@ -170,7 +170,7 @@ fn check_json(text: &str) -> Result<(), PositionedError> {
     let lines_before = text.split_inclusive('\n').take(error.line().saturating_sub(1));
     let line_begin: usize = lines_before.map(str::len).sum();
     let byte = line_begin + error.column().saturating_sub(1);
-    Err(PositionedError::at(text, byte, why))
+    Err(PositionedError::at_byte_offset(text, byte, why))
 }
 
 /// Replaces `// …` and `/* … */` comments in JSON with spaces, preserving line numbers and byte offsets. An

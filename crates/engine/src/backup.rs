@@ -14,7 +14,7 @@ use storage::{ClusterId, IncrementalSyncFile, OpenError};
 
 use crate::clock;
 use domain::access::DirectoryChange;
-pub use domain::config::{EntryWithAuthor, Gray, History, Operation, VersionSelector as Version};
+pub use domain::config::{ConfigHistoryRow, EntryWithAuthor, Gray, Operation, VersionSelector as Version};
 pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
 use domain::state::backup::{decode_backup_row, has_secret, restored_row};
@@ -51,7 +51,7 @@ pub struct Manifest {
 /// Number of items in a backup, by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Counts {
+pub struct BackupItemCounts {
     /// Namespaces, excluding the default one.
     pub namespaces: u64,
     /// Configs.
@@ -142,8 +142,8 @@ impl Backup {
     ///
     /// # Errors
     /// The file is corrupt or incomplete.
-    pub fn verify(&self) -> Result<Counts, BackupError> {
-        let mut counts = Counts::default();
+    pub fn verify(&self) -> Result<BackupItemCounts, BackupError> {
+        let mut counts = BackupItemCounts::default();
         for row in self.file.rows()? {
             let row = row?;
             counts.secrets += u64::from(has_secret(&row)?);
@@ -175,7 +175,7 @@ impl Backup {
     ///
     /// # Errors
     /// The file is corrupt. `found` may already have been called for some configs.
-    pub fn configs(&self, mut found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {
+    pub fn for_each_config(&self, mut found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {
         for row in self.file.rows()? {
             if let BackupRow::Config(detail) = decode_backup_row(row?)? {
                 found(*detail);
@@ -189,7 +189,7 @@ impl Backup {
     /// # Errors
     /// The directory is not empty, or there is not enough disk space.
     pub fn check_target(&self, dir: &Path) -> Result<(), BackupError> {
-        Ok(storage::backup::check(dir, &self.file)?)
+        Ok(storage::backup::check_restore_target(dir, &self.file)?)
     }
 
     /// Restores the backup into a new data directory, for the only node of a new cluster.
@@ -226,7 +226,7 @@ impl PartialBackup {
     /// # Errors
     /// The file cannot be written.
     pub fn create(path: PathBuf) -> Result<PartialBackup, BackupError> {
-        let mut options = storage::platform::private_file();
+        let mut options = storage::platform::private_file_options();
         let options = options.write(true).create(true).truncate(true);
         match options.open(&path) {
             Ok(file) => Ok(PartialBackup {
@@ -242,10 +242,10 @@ impl PartialBackup {
     ///
     /// # Errors
     /// The file is incomplete, or an I/O error occurred.
-    pub fn persist_as(
+    pub fn verify_and_persist(
         self,
         name: impl FnOnce(&Manifest) -> PathBuf,
-    ) -> Result<(Manifest, Counts, u64), BackupError> {
+    ) -> Result<(Manifest, BackupItemCounts, u64), BackupError> {
         let at = |path: &Path| {
             let path = path.to_owned();
             move |source| BackupError::Store { path, source }
@@ -255,9 +255,9 @@ impl PartialBackup {
         let counts = backup.verify()?;
         let path = name(&backup.manifest);
         fs::rename(&self.path, &path).map_err(at(&path))?;
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let folder = folder.unwrap_or(Path::new("."));
-        storage::platform::sync_directory(folder).map_err(at(folder))?;
+        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+        let dir = dir.unwrap_or(Path::new("."));
+        storage::platform::sync_directory(dir).map_err(at(dir))?;
         let bytes = backup.size_bytes();
         Ok((backup.manifest, counts, bytes))
     }
@@ -275,7 +275,7 @@ impl Write for PartialBackup {
 
 impl Drop for PartialBackup {
     fn drop(&mut self) {
-        // After `persist_as` the file has been renamed, so this is a no-op. If a partial file cannot be deleted, its name
+        // After `verify_and_persist` the file has been renamed, so this is a no-op. If a partial file cannot be deleted, its name
         // shows that it is incomplete.
         drop(fs::remove_file(&self.path));
     }

@@ -1,6 +1,6 @@
 //! Divides the memory of a node among connections, instances, listeners and cached responses.
 //!
-//! Each budget is a percentage of the memory that remains after the configs and `BASE_BYTES`, so budgets shrink as
+//! Each budget is a percentage of the memory that remains after the configs and `BASELINE_MEMORY_BYTES`, so budgets shrink as
 //! configs are added. 10% is left unassigned for requests, imports and the allocator. Each budget has a minimum that is
 //! independent of the memory size.
 //!
@@ -16,7 +16,7 @@ pub use machine::memory_bytes;
 pub use usage::{LimitUsage, lost_node_notice};
 
 /// Baseline memory usage of a node without clients or configs, including its caches and queues.
-const BASE_BYTES: usize = 256 << 20;
+const BASELINE_MEMORY_BYTES: usize = 256 << 20;
 
 /// Budgets in percent. Listeners and subscriptions share one budget.
 const CONNECTIONS_PERCENT: usize = 40;
@@ -74,12 +74,13 @@ impl Default for Capacity {
 }
 
 impl Capacity {
-    /// Creates the limits. A `connections_max` that differs from [`connections_for`] was configured by the operator,
+    /// Creates the limits. A `connections_max` that differs from [`connections_max_for_memory`] was configured by the operator,
     /// and overrides the connection budget.
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,
-            connections_chosen: Some(connections_max).filter(|max| *max != connections_for(memory_bytes)),
+            connections_chosen: Some(connections_max)
+                .filter(|max| *max != connections_max_for_memory(memory_bytes)),
             connections_by_files,
             stored_bytes: AtomicUsize::new(0),
             listener_bytes: AtomicUsize::new(0),
@@ -138,19 +139,19 @@ impl Capacity {
     }
 
     /// Charges new watches to the budget.
-    pub fn charge(&self, of: WatchKind, bytes: usize) {
+    pub fn charge_watch_bytes(&self, of: WatchKind, bytes: usize) {
         self.watch_counter(of).fetch_add(bytes, Relaxed);
     }
 
     /// Releases the memory that was charged to removed watches.
-    pub fn release(&self, of: WatchKind, bytes: usize) {
+    pub fn release_watch_bytes(&self, of: WatchKind, bytes: usize) {
         self.watch_counter(of).fetch_sub(bytes, Relaxed);
     }
 
     /// Memory usage of the node when every budget is exhausted. It exceeds [`Capacity::memory_bytes`] on small nodes.
     pub fn total_budget_bytes(&self) -> usize {
         let parts = [
-            BASE_BYTES,
+            BASELINE_MEMORY_BYTES,
             self.stored_bytes.load(Relaxed),
             self.effective_connections_max().saturating_mul(CONNECTION_BYTES),
             self.registry_bytes_max().max(OWN_RECORDS_MIN * INSTANCE_BYTES),
@@ -162,7 +163,7 @@ impl Capacity {
 
     fn budget_bytes(&self, percent: usize) -> usize {
         let stored_bytes = self.stored_bytes.load(Relaxed);
-        budget_for(self.memory_bytes.saturating_sub(stored_bytes), percent)
+        budget_for_memory(self.memory_bytes.saturating_sub(stored_bytes), percent)
     }
 
     fn watch_counter(&self, of: WatchKind) -> &AtomicUsize {
@@ -174,16 +175,16 @@ impl Capacity {
 }
 
 /// Maximum number of gRPC connections for a node with this much memory and no configs.
-pub fn connections_for(memory_bytes: usize) -> usize {
-    connections_in_budget(budget_for(memory_bytes, CONNECTIONS_PERCENT))
+pub fn connections_max_for_memory(memory_bytes: usize) -> usize {
+    connections_in_budget(budget_for_memory(memory_bytes, CONNECTIONS_PERCENT))
 }
 
 fn connections_in_budget(share_bytes: usize) -> usize {
     (share_bytes / CONNECTION_BYTES).max(CONNECTIONS_MIN)
 }
 
-fn budget_for(memory_bytes: usize, percent: usize) -> usize {
-    memory_bytes.saturating_sub(BASE_BYTES) / 100 * percent
+fn budget_for_memory(memory_bytes: usize, percent: usize) -> usize {
+    memory_bytes.saturating_sub(BASELINE_MEMORY_BYTES) / 100 * percent
 }
 
 #[cfg(test)]
@@ -193,7 +194,7 @@ mod tests {
     const GIB: usize = 1 << 30;
 
     fn capacity_with_memory(memory_bytes: usize) -> Capacity {
-        Capacity::new(memory_bytes, connections_for(memory_bytes), usize::MAX)
+        Capacity::new(memory_bytes, connections_max_for_memory(memory_bytes), usize::MAX)
     }
 
     #[test]
@@ -202,7 +203,7 @@ mod tests {
             let capacity = capacity_with_memory(memory_bytes);
             assert_eq!(capacity.connections_max(), 16_384);
             assert_eq!(capacity.response_cache_bytes_max(), 128 << 20);
-            capacity.charge(WatchKind::Configs, 256 << 20);
+            capacity.charge_watch_bytes(WatchKind::Configs, 256 << 20);
             assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), 0);
             assert_eq!(capacity.watch_bytes_left(WatchKind::Services), 256 << 20);
             assert!(capacity.total_budget_bytes() > memory_bytes);
@@ -230,12 +231,12 @@ mod tests {
     fn listeners_and_subscriptions_share_one_budget() {
         let capacity = capacity_with_memory(24 * GIB);
         let all = capacity.watch_bytes_left(WatchKind::Services);
-        capacity.charge(WatchKind::Configs, GIB);
+        capacity.charge_watch_bytes(WatchKind::Configs, GIB);
         assert_eq!(capacity.watch_bytes_left(WatchKind::Services), all - GIB);
-        capacity.charge(WatchKind::Configs, all - GIB);
+        capacity.charge_watch_bytes(WatchKind::Configs, all - GIB);
         assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), 0);
         assert_eq!(capacity.watch_bytes_left(WatchKind::Services), WATCH_BYTES_MIN);
-        capacity.release(WatchKind::Configs, all);
+        capacity.release_watch_bytes(WatchKind::Configs, all);
         assert_eq!(capacity.watch_bytes_left(WatchKind::Configs), all);
     }
 
@@ -249,7 +250,7 @@ mod tests {
                 capacity_with_memory(8 * GIB).registry_bytes_max()
             );
         }
-        assert_eq!(derived.connections_max(), connections_for(8 * GIB));
+        assert_eq!(derived.connections_max(), connections_max_for_memory(8 * GIB));
         assert_eq!(
             (chosen.connections_max(), chosen.effective_connections_max()),
             (500, 400)

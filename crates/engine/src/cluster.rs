@@ -54,7 +54,7 @@ mod wire;
 
 pub use self::client::{CallError, PeerClient};
 pub use self::identity::{CallerKind, ExpectedPeer, Identity, LocalIdentity, PeerIdentity};
-pub use boots::{BootRecord, KnownBoots, warning};
+pub use boots::{BootRecord, KnownBoots, boot_conflict_warning};
 pub use calls::{
     Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodePresence,
     StatusReport,
@@ -68,13 +68,14 @@ pub use limits::{
     CALL_REPLY_BYTES_MAX, FRAME_BYTES_MAX, LINK_FRAME_BYTES_MAX, VERSION, VERSION_MIN, WINDOW_BYTES,
 };
 pub use link::{
-    FrameRejected, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkView, Links, MalformedFrame,
+    FrameRejected, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkStatus, Links, MalformedFrame,
 };
 pub use peer::{LaneView, PeerView};
 pub use rejection::HandshakeRejection;
 pub use replica_state::ReplicaState;
 pub use server::{
-    Exchange, InboundConnection, IsLocal, PeerAuthState, PeerServer, PeerServerCounters, is_loopback,
+    InboundConnection, LocalAddressCheck, PeerAuthState, PeerRequestExchange, PeerServer, PeerServerCounters,
+    is_loopback,
 };
 pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;

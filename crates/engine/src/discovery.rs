@@ -37,7 +37,8 @@ pub mod wire;
 pub use forward::{InstanceOperation, OperationKind, OperationResult};
 pub use network::DiscoveryLinkService;
 pub use node::{
-    DisconnectClients, Discovery, DiscoveryParts, DiscoveryStats, OnEvents, ReadNamingRows, Readiness,
+    DisconnectClients, Discovery, DiscoveryParts, DiscoveryStats, ReadNamingRows, Readiness,
+    RegistryEventCallback,
 };
 pub use oversized::OVERSIZED_LIST_BYTES;
 pub use response_cache::{CACHE_MS, ResponseFormat, instance_id};

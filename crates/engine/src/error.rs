@@ -102,7 +102,7 @@ pub enum Error {
     Indeterminate(String),
     /// The caller does not have the required permission.
     #[error(transparent)]
-    Denied(#[from] domain::access::Denied),
+    Denied(#[from] domain::access::AccessDenied),
     /// An internal server error.
     #[error("{0}")]
     Internal(String),
@@ -154,12 +154,12 @@ pub enum AiRejection {
 
 impl Error {
     /// Returns whether nothing was changed and the same request can safely be retried.
-    pub fn retryable(&self) -> bool {
+    pub fn is_retryable(&self) -> bool {
         matches!(self, Error::Unavailable(_) | Error::Overloaded(_))
     }
 
     /// The error for a missing parameter of type `String`.
-    pub fn missing(name: &'static str) -> Error {
+    pub fn missing_parameter(name: &'static str) -> Error {
         Error::Missing { name, kind: "String" }
     }
 }

@@ -55,7 +55,7 @@ use self::handshake_queue::HandshakeQueue;
 use crate::addresses::{ConnectionsByAddress, CountedConnection, with_headroom};
 use crate::capacity::Capacity;
 use crate::clock;
-use crate::cluster::{BoxFuture, Exchange, FailureLogLimiter, PeerServer};
+use crate::cluster::{BoxFuture, FailureLogLimiter, PeerRequestExchange, PeerServer};
 use crate::metrics::{Grpc, process};
 use crate::open_files::{OpenFile, OpenFiles, Protocol};
 use crate::shutdown::Shutdown;
@@ -105,7 +105,7 @@ impl Default for Limits {
 
 impl Limits {
     /// Number of connections outside the reserve for peers.
-    fn slots(&self) -> usize {
+    fn regular_slot_count(&self) -> usize {
         with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
     }
 }
@@ -121,7 +121,7 @@ pub trait ConnectionHandler: Send + Sync {
     /// Returns the future that handles a request. The connection's task polls it once, so that requests which complete
     /// immediately need no task of their own. Otherwise it is spawned as a task, which is dropped when the listener
     /// stops.
-    fn handle(self: Arc<Self>, exchange: Exchange) -> BoxFuture<'static, ()>;
+    fn handle(self: Arc<Self>, exchange: PeerRequestExchange) -> BoxFuture<'static, ()>;
 
     /// Called when the connection is to be closed. Long-lived streams should be ended; requests being handled should be
     /// completed. May be called more than once.
@@ -133,7 +133,7 @@ pub trait ConnectionHandler: Send + Sync {
     }
 
     /// Called once, when the connection has closed.
-    fn closed(&self) {}
+    fn on_closed(&self) {}
 }
 
 /// Responds to all requests with the gRPC status UNIMPLEMENTED.
@@ -147,7 +147,7 @@ impl Handler for Unimplemented {
 }
 
 impl ConnectionHandler for Unimplemented {
-    fn handle(self: Arc<Self>, (_, respond): Exchange) -> BoxFuture<'static, ()> {
+    fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
         reject(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
@@ -278,13 +278,13 @@ impl Listener {
         self.local
     }
 
-    /// Serves connections: `door` handles the peer protocol, `other` all other requests. When the `clients` shutdown
+    /// Serves connections: `test_server` handles the peer protocol, `other` all other requests. When the `clients` shutdown
     /// begins, client connections are closed after their open streams have finished, and no new clients are accepted.
     /// Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and client
     /// requests that have to wait as tasks of `clients`.
     pub fn serve(
         self,
-        door: Option<Arc<PeerServer>>,
+        test_server: Option<Arc<PeerServer>>,
         other: Arc<dyn Handler>,
         metrics: Arc<Grpc>,
         clients: &Shutdown,
@@ -298,7 +298,7 @@ impl Listener {
             files,
             capacity,
         } = self;
-        let mut server = Server::new(door, other, limits, local, metrics, clients, network);
+        let mut server = Server::new(test_server, other, limits, local, metrics, clients, network);
         (server.tls, server.files, server.capacity) = (tls, files, capacity);
         let server = Arc::new(server);
         drop(network.spawn(server.clone().accept(tcp)));
@@ -306,9 +306,14 @@ impl Listener {
     }
 
     /// Like [`Listener::serve`], with one stop signal for all connections and without metrics.
-    pub fn serve_until(self, door: Option<Arc<PeerServer>>, other: Arc<dyn Handler>, shutdown: &Shutdown) {
+    pub fn serve_until_shutdown(
+        self,
+        server: Option<Arc<PeerServer>>,
+        other: Arc<dyn Handler>,
+        shutdown: &Shutdown,
+    ) {
         let metrics = Arc::new(Grpc::new(std::iter::empty()));
-        self.serve(door, other, metrics, shutdown, shutdown);
+        self.serve(server, other, metrics, shutdown, shutdown);
     }
 }
 
@@ -373,7 +378,7 @@ impl Server {
             local,
             tls: None,
             limits,
-            slots: Arc::new(Semaphore::new(limits.slots())),
+            slots: Arc::new(Semaphore::new(limits.regular_slot_count())),
             addresses: Arc::default(),
             reserve: Arc::new(Semaphore::new(limits.peer_reserve)),
             files: OpenFiles::new(None),
@@ -418,7 +423,7 @@ impl Server {
         };
         tokio::select! {
             () = accepting => {}
-            () = self.network.begun() => {}
+            () = self.network.wait_for_signal() => {}
         }
     }
 
@@ -451,10 +456,10 @@ impl Server {
 
     /// Forwards the stop signals to all connections, so that they need not wait for them individually.
     pub async fn forward_stop_signals(self: Arc<Server>) {
-        let network = self.network.begun();
+        let network = self.network.wait_for_signal();
         tokio::pin!(network);
         tokio::select! {
-            () = self.clients.begun() => self.broadcast_command(ConnectionCommand::ClientsGo),
+            () = self.clients.wait_for_signal() => self.broadcast_command(ConnectionCommand::ClientsGo),
             () = &mut network => {}
         }
         network.await;
@@ -524,7 +529,7 @@ impl Server {
 
     /// Number of connections outside the reserve.
     fn regular_connection_count(&self) -> usize {
-        self.limits.slots() - self.slots.available_permits()
+        self.limits.regular_slot_count() - self.slots.available_permits()
     }
 
     /// The connection limit, without the 10% headroom.
@@ -724,7 +729,7 @@ const TLS_REQUIRED: GrpcStatus = GrpcStatus {
     code: "7",
     message: "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)",
 };
-const STOPPING: GrpcStatus = GrpcStatus {
+const SERVER_STOPPING_STATUS: GrpcStatus = GrpcStatus {
     code: "14",
     message: "this node is stopping",
 };

@@ -22,9 +22,9 @@ const RESPONSE_FILE: &str = "errand.answer";
 
 /// Prefix of the error for removing an item that does not exist. Commands recognize it, also in responses from version
 /// 0.4.
-pub const NOT_FOUND: &str = "nothing was changed: ";
+pub const NOT_FOUND_ERROR_PREFIX: &str = "nothing was changed: ";
 /// Prefix of a response line that the command must print to standard error.
-pub const WARNING: &str = "warning: ";
+pub const WARNING_PREFIX: &str = "warning: ";
 
 /// A request to the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,10 +131,10 @@ pub enum LocalResponse {
 ///
 /// # Errors
 /// The directory cannot be opened or locked.
-pub fn try_lock(folder: &Path) -> io::Result<Option<File>> {
-    let folder = platform::open_directory_lock(folder)?;
-    match folder.try_lock() {
-        Ok(()) => Ok(Some(folder)),
+pub fn try_lock(dir: &Path) -> io::Result<Option<File>> {
+    let dir = platform::open_directory_lock(dir)?;
+    match dir.try_lock() {
+        Ok(()) => Ok(Some(dir)),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(error)) => Err(error),
     }
@@ -145,17 +145,17 @@ impl LocalCommand {
     ///
     /// # Errors
     /// The directory is not writable.
-    pub fn submit(&self, folder: &Path) -> io::Result<()> {
-        remove(&folder.join(RESPONSE_FILE))?;
-        write(folder, REQUEST_FILE, &serde_json::to_string(self)?)
+    pub fn submit(&self, dir: &Path) -> io::Result<()> {
+        remove(&dir.join(RESPONSE_FILE))?;
+        write(dir, REQUEST_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads the pending request, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or is not a valid request.
-    pub fn read_pending(folder: &Path) -> io::Result<Option<LocalCommand>> {
-        let text = read(&folder.join(REQUEST_FILE))?;
+    pub fn read_pending(dir: &Path) -> io::Result<Option<LocalCommand>> {
+        let text = read(&dir.join(REQUEST_FILE))?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
     }
 }
@@ -166,21 +166,21 @@ impl LocalResponse {
     ///
     /// # Errors
     /// The directory is not writable.
-    pub fn respond_to(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
-        if LocalCommand::read_pending(folder)?.as_ref() != Some(to) {
+    pub fn write_response(&self, to: &LocalCommand, dir: &Path) -> io::Result<()> {
+        if LocalCommand::read_pending(dir)?.as_ref() != Some(to) {
             return Ok(());
         }
         // The request is removed first: once the response exists, the next command can write its own request.
-        remove(&folder.join(REQUEST_FILE))?;
-        write(folder, RESPONSE_FILE, &serde_json::to_string(self)?)
+        remove(&dir.join(REQUEST_FILE))?;
+        write(dir, RESPONSE_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads and removes the node's response, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or removed.
-    pub fn take(folder: &Path) -> io::Result<Option<LocalResponse>> {
-        let path = folder.join(RESPONSE_FILE);
+    pub fn take(dir: &Path) -> io::Result<Option<LocalResponse>> {
+        let path = dir.join(RESPONSE_FILE);
         let Some(text) = read(&path)? else { return Ok(None) };
         remove(&path)?;
         Ok(Some(serde_json::from_str(&text)?))
@@ -189,11 +189,15 @@ impl LocalResponse {
 
 /// Writes a file that only the owner of the directory can read. The owner is set explicitly, because the command may
 /// run as root and the node as another user.
-fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
-    crate::atomic_file::replace(&folder.join(name), storage::platform::private_file(), |file| {
-        platform::chown_to_owner_of(folder, file)?;
-        file.write_all(text.as_bytes())
-    })
+fn write(dir: &Path, name: &str, text: &str) -> io::Result<()> {
+    crate::atomic_file::replace(
+        &dir.join(name),
+        storage::platform::private_file_options(),
+        |file| {
+            platform::chown_to_directory_owner(dir, file)?;
+            file.write_all(text.as_bytes())
+        },
+    )
 }
 
 fn read(path: &Path) -> io::Result<Option<String>> {
@@ -219,44 +223,41 @@ mod tests {
 
     #[test]
     fn request_and_response_are_read_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path();
-        assert_eq!(LocalCommand::read_pending(folder).unwrap(), None);
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        assert_eq!(LocalCommand::read_pending(dir).unwrap(), None);
         let request = LocalCommand::ResetPassword {
             user: "nacos\n".to_owned(),
             hash: "hash".to_owned(),
         };
-        request.submit(folder).unwrap();
-        assert_eq!(
-            LocalCommand::read_pending(folder).unwrap().as_ref(),
-            Some(&request)
-        );
-        let mode = fs::metadata(folder.join(REQUEST_FILE)).unwrap().mode();
+        request.submit(dir).unwrap();
+        assert_eq!(LocalCommand::read_pending(dir).unwrap().as_ref(), Some(&request));
+        let mode = fs::metadata(dir.join(REQUEST_FILE)).unwrap().mode();
         assert_eq!(mode & 0o777, 0o600);
         let answer = LocalResponse::Done(vec!["a".to_owned()]);
         let other = LocalCommand::Users;
-        answer.respond_to(&other, folder).unwrap();
-        assert_eq!(LocalResponse::take(folder).unwrap(), None);
-        answer.respond_to(&request, folder).unwrap();
-        assert_eq!(LocalCommand::read_pending(folder).unwrap(), None);
-        assert_eq!(LocalResponse::take(folder).unwrap(), Some(answer));
-        assert_eq!(LocalResponse::take(folder).unwrap(), None);
+        answer.write_response(&other, dir).unwrap();
+        assert_eq!(LocalResponse::take(dir).unwrap(), None);
+        answer.write_response(&request, dir).unwrap();
+        assert_eq!(LocalCommand::read_pending(dir).unwrap(), None);
+        assert_eq!(LocalResponse::take(dir).unwrap(), Some(answer));
+        assert_eq!(LocalResponse::take(dir).unwrap(), None);
     }
 
     #[test]
     fn files_are_locked_for_one_command() {
-        let folder = tempfile::tempdir().unwrap();
-        let first = try_lock(folder.path()).unwrap();
-        assert!(first.is_some() && try_lock(folder.path()).unwrap().is_none());
+        let dir = tempfile::tempdir().unwrap();
+        let first = try_lock(dir.path()).unwrap();
+        assert!(first.is_some() && try_lock(dir.path()).unwrap().is_none());
         drop(first);
-        assert!(try_lock(folder.path()).unwrap().is_some());
+        assert!(try_lock(dir.path()).unwrap().is_some());
     }
 
     #[test]
     fn unrelated_file_is_not_valid_request() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(REQUEST_FILE), "nacos").unwrap();
-        let error = LocalCommand::read_pending(folder.path()).unwrap_err();
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join(REQUEST_FILE), "nacos").unwrap();
+        let error = LocalCommand::read_pending(dir.path()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidData);
     }
 }

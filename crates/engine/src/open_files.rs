@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// File descriptors reserved for the node itself: logs, tables, other nodes, health checks, uploads. If the limit is
 /// below twice this number, half of the limit is reserved.
-const RESERVED: usize = 1_024;
+const RESERVED_FILE_DESCRIPTORS: usize = 1_024;
 
 /// Maximum number of connections reserved for each protocol, and the divisor that gives this quota from the total.
 const PROTOCOL_RESERVE_MAX: usize = 1_024;
@@ -56,12 +56,13 @@ impl OpenFiles {
 
     /// Maximum number of client connections.
     fn connections_max(&self) -> usize {
-        self.limit
-            .map_or(usize::MAX, |limit| limit - RESERVED.min(limit / 2))
+        self.limit.map_or(usize::MAX, |limit| {
+            limit - RESERVED_FILE_DESCRIPTORS.min(limit / 2)
+        })
     }
 
     /// Maximum number of connections of one protocol, while the other has few.
-    pub fn protocol_max(&self) -> usize {
+    pub fn connections_per_protocol_max(&self) -> usize {
         let all = self.connections_max();
         all - (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX)
     }
@@ -70,7 +71,7 @@ impl OpenFiles {
     pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
         let all = self.connections_max();
         let own = (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX);
-        let open = &mut *self.open();
+        let open = &mut *self.lock_counts();
         let (mine, others) = match protocol {
             Protocol::Http => (&mut open.http, open.grpc),
             Protocol::Grpc => (&mut open.grpc, open.http),
@@ -90,14 +91,14 @@ impl OpenFiles {
         let limit = self
             .limit
             .map_or_else(|| "none".to_owned(), |limit| limit.to_string());
-        let OpenConnectionCounts { http, grpc } = *self.open();
+        let OpenConnectionCounts { http, grpc } = *self.lock_counts();
         format!(
             "{http} HTTP and {grpc} gRPC connections are open, the maximum for the open file limit ({limit}). Raise \
              the limit: LimitNOFILE= for systemd, `ulimit -n` in a shell"
         )
     }
 
-    fn open(&self) -> MutexGuard<'_, OpenConnectionCounts> {
+    fn lock_counts(&self) -> MutexGuard<'_, OpenConnectionCounts> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -111,7 +112,7 @@ pub struct OpenFile {
 
 impl Drop for OpenFile {
     fn drop(&mut self) {
-        let mut open = self.files.open();
+        let mut open = self.files.lock_counts();
         match self.protocol {
             Protocol::Http => open.http -= 1,
             Protocol::Grpc => open.grpc -= 1,
@@ -134,7 +135,7 @@ mod tests {
                 let files = OpenFiles::new(Some(limit));
                 let greedy_ones = take_all(&files, greedy);
                 assert_eq!(greedy_ones.len(), all - own, "with a limit of {limit}");
-                assert_eq!(files.protocol_max(), all - own);
+                assert_eq!(files.connections_per_protocol_max(), all - own);
                 let mut others = take_all(&files, other);
                 assert_eq!(others.len(), own, "with a limit of {limit}");
                 others.pop();

@@ -26,7 +26,7 @@ pub use self::windows::*;
 pub const IS_PRODUCTION_PLATFORM: bool = cfg!(target_os = "linux");
 
 /// Whether the default file system is case-insensitive.
-pub const IGNORES_CASE: bool = cfg!(any(windows, target_os = "macos"));
+pub const IS_FILE_SYSTEM_CASE_INSENSITIVE: bool = cfg!(any(windows, target_os = "macos"));
 
 /// Server state reported to a service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

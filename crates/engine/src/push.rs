@@ -42,7 +42,7 @@ mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
-pub use fuzzy::{FuzzyMarks, FuzzyPush, FuzzyWatcher};
+pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
 pub use listeners::{Listeners, Slot, WATCH_BYTES, WatchedName, WatcherId};
 pub use marks::{DirtyMarks, ItemSelection, MarkedItems};
 pub use naming::{
@@ -50,7 +50,7 @@ pub use naming::{
 };
 pub use new_clients::NewClient;
 pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
-pub use pacing::{Pacing, window};
+pub use pacing::{Pacing, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use reminders::Reminders;
 pub use running_pushes::RunningPushes;

@@ -27,9 +27,9 @@ use std::time::Duration;
 
 pub use self::access::{Access, Guarded};
 pub use self::dns::Dns;
-pub use self::env_file::{EnvFile, MalformedLine, parse as parse_env_file, unquoted};
+pub use self::env_file::{EnvFile, MalformedLine, parse as parse_env_file, strip_quotes};
 pub use self::external_auth::{
-    CALLBACKS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
+    CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
 pub use self::nacos::nacos_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
@@ -348,14 +348,14 @@ pub fn read(
 ) -> Result<Loaded, Mistakes> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
-    sources.detect_existing_data(|folder| {
+    sources.detect_existing_data(|dir| {
         let mut files = ["FORMAT", "mark"].iter();
-        files.any(|file| read_file(&folder.join(file)).is_ok())
+        files.any(|file| read_file(&dir.join(file)).is_ok())
     });
     let settings = Settings::from_sources(&mut sources);
     let mut warnings = sources.warnings();
     warnings.extend(settings.exposure_warning());
-    let mut printed = sources.printed();
+    let mut printed = sources.render_effective_settings();
     for warning in warnings.iter().chain(&settings.carried) {
         printed.push_str(&format!("# warning: {warning}\n"));
     }

@@ -25,7 +25,7 @@ use tokio::sync::{OnceCell, Semaphore};
 pub use string_cache::JsonStringCache;
 
 /// Minimum size at which JSON is shared and may be compressed.
-pub const LARGE_BYTES: usize = 32 << 10;
+pub const SHARED_JSON_BYTES_MIN: usize = 32 << 10;
 /// Inputs below this size take about a millisecond, and are processed on the caller's thread.
 const INLINE_WORK_BYTES: usize = 128 << 10;
 /// Compression level. Higher levels take several times as long, and barely shrink instance lists.
@@ -47,11 +47,11 @@ pub struct SharedJson {
 struct SharedPrefix {
     plain: Bytes,
     /// Set when the first client needs it; `None` if compression saves too little.
-    compressed: OnceCell<Option<Compressed>>,
+    compressed: OnceCell<Option<CompressedPrefix>>,
 }
 
 #[derive(Debug)]
-struct Compressed {
+struct CompressedPrefix {
     /// Deflate blocks, none of which is marked as the last.
     blocks: Bytes,
     /// Checksum and length of the uncompressed bytes.
@@ -68,7 +68,7 @@ impl From<Bytes> for SharedJson {
 impl SharedJson {
     /// Creates JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
     pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
-        let large = (shared_bytes >= LARGE_BYTES).then(|| {
+        let large = (shared_bytes >= SHARED_JSON_BYTES_MIN).then(|| {
             Arc::new(SharedPrefix {
                 plain: json.split_to(shared_bytes),
                 compressed: OnceCell::new(),
@@ -125,7 +125,7 @@ impl SharedJson {
         let Some(large) = &self.large else { return };
         let compress = async || {
             let plain = large.plain.clone();
-            run_cpu_bound(plain.len(), move || compressed(&plain)).await
+            run_cpu_bound(plain.len(), move || compress_if_worthwhile(&plain)).await
         };
         large.compressed.get_or_init(compress).await;
     }
@@ -167,7 +167,7 @@ impl SharedJson {
 }
 
 /// Returns `None` if compression saves less than a quarter, which is not worth the clients' CPU time.
-fn compressed(plain: &[u8]) -> Option<Compressed> {
+fn compress_if_worthwhile(plain: &[u8]) -> Option<CompressedPrefix> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::new(COMPRESSION_LEVEL));
     // Flushing ends the blocks on a byte boundary. Writing into a `Vec` cannot fail.
     encoder.write_all(plain).and_then(|()| encoder.flush()).ok()?;
@@ -175,7 +175,7 @@ fn compressed(plain: &[u8]) -> Option<Compressed> {
     (blocks.len() <= plain.len() / 4 * 3).then(|| {
         let mut crc = Crc::new();
         crc.update(plain);
-        Compressed {
+        CompressedPrefix {
             blocks: Bytes::copy_from_slice(blocks),
             crc,
         }
@@ -220,7 +220,7 @@ mod tests {
 
     use super::*;
 
-    fn list(hosts: usize) -> SharedJson {
+    fn sample_instance_list(hosts: usize) -> SharedJson {
         let hosts: String = (0..hosts)
             .map(|host| format!(r#"{{"ip":"10.0.0.{host}","port":80}},"#))
             .collect();
@@ -241,7 +241,7 @@ mod tests {
 
     #[tokio::test]
     async fn per_client_bytes_wrap_shared_blocks() {
-        for json in [list(2_000), list(20_000)] {
+        for json in [sample_instance_list(2_000), sample_instance_list(20_000)] {
             assert!(json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
             let later = json.with_rest("8]".into());
             later.compress().await;
@@ -268,8 +268,11 @@ mod tests {
     #[tokio::test]
     async fn small_and_random_values_are_not_compressed() {
         let mut random = rand::rng();
-        let noise: Vec<u8> = (0..LARGE_BYTES).map(|_| random.random()).collect();
-        for json in [list(10), SharedJson::new(noise.into(), LARGE_BYTES)] {
+        let noise: Vec<u8> = (0..SHARED_JSON_BYTES_MIN).map(|_| random.random()).collect();
+        for json in [
+            sample_instance_list(10),
+            SharedJson::new(noise.into(), SHARED_JSON_BYTES_MIN),
+        ] {
             json.compress().await;
             assert!(!json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
             assert_eq!(json.size_bytes(), json.into_bytes().len());

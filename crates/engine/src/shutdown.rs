@@ -23,7 +23,7 @@ impl Shutdown {
         Shutdown::default()
     }
 
-    /// Spawns a task that [`Shutdown::drained`] waits for.
+    /// Spawns a task that [`Shutdown::wait_for_tasks`] waits for.
     pub fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
@@ -56,7 +56,7 @@ impl Shutdown {
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub fn begun(&self) -> WaitForCancellationFutureOwned {
+    pub fn wait_for_signal(&self) -> WaitForCancellationFutureOwned {
         self.token.clone().cancelled_owned()
     }
 
@@ -71,13 +71,13 @@ impl Shutdown {
 
     /// Waits until all tasks have ended, but at most for `within`. Returns false if some are still running; these end
     /// with the process.
-    pub async fn drained(&self, within: Duration) -> bool {
+    pub async fn wait_for_tasks(&self, within: Duration) -> bool {
         self.tasks.close();
         tokio::time::timeout(within, self.tasks.wait()).await.is_ok()
     }
 
     /// Number of running tasks.
-    pub fn running(&self) -> usize {
+    pub fn running_task_count(&self) -> usize {
         self.tasks.len()
     }
 }
@@ -90,15 +90,15 @@ mod tests {
     async fn drain_waits_for_tasks_until_deadline() {
         let shutdown = Shutdown::new();
         let polite = shutdown.clone();
-        drop(shutdown.spawn(async move { polite.begun().await }));
-        assert_eq!(shutdown.running(), 1);
+        drop(shutdown.spawn(async move { polite.wait_for_signal().await }));
+        assert_eq!(shutdown.running_task_count(), 1);
         shutdown.begin();
-        assert!(shutdown.drained(Duration::from_secs(1)).await);
+        assert!(shutdown.wait_for_tasks(Duration::from_secs(1)).await);
 
         let stubborn = Shutdown::new();
         drop(stubborn.spawn(std::future::pending::<()>()));
         stubborn.begin();
-        assert!(!stubborn.drained(Duration::from_secs(1)).await);
+        assert!(!stubborn.wait_for_tasks(Duration::from_secs(1)).await);
     }
 
     #[tokio::test(start_paused = true)]
@@ -106,7 +106,7 @@ mod tests {
         let shutdown = Shutdown::new();
         shutdown.spawn_while_running(std::future::pending());
         shutdown.begin();
-        assert!(shutdown.drained(Duration::from_secs(1)).await);
+        assert!(shutdown.wait_for_tasks(Duration::from_secs(1)).await);
     }
 
     #[tokio::test]

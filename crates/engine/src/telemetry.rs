@@ -30,14 +30,14 @@ const FLUSH_WAIT: Duration = Duration::from_millis(500);
 /// `filter` is not a valid `tracing` filter (such as `info` or `info,rnacos=debug`), or logging was already started.
 pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     let text = filter;
-    let filter = EnvFilter::try_new(with_defaults(filter))
+    let filter = EnvFilter::try_new(with_default_levels(filter))
         .map_err(|error| format!("invalid log filter {filter:?}: {error}"))?;
     let (writer, guard) = writer(io::stderr());
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(writer)
         .with_ansi(false);
-    let reload: Box<Reload>;
+    let reload: Box<FilterReloadFn>;
     match format {
         LogFormat::Text => {
             let builder = builder.with_filter_reloading();
@@ -69,7 +69,7 @@ fn limit_library_logs() {
     log::set_max_level(log::LevelFilter::Error);
 }
 
-type Reload = dyn Fn(EnvFilter) -> Result<(), tracing_subscriber::reload::Error> + Send;
+type FilterReloadFn = dyn Fn(EnvFilter) -> Result<(), tracing_subscriber::reload::Error> + Send;
 
 /// Log levels changed while the server runs.
 struct Levels {
@@ -77,7 +77,7 @@ struct Levels {
     text: String,
     /// Changed levels by module.
     set: BTreeMap<String, String>,
-    reload: Box<Reload>,
+    reload: Box<FilterReloadFn>,
 }
 
 /// Global for the process, like the subscriber; `None` before [`start`].
@@ -140,7 +140,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     }
     let set = changed.iter().map(|(module, level)| format!("{module}={level}"));
     let text = set.fold(levels.text.clone(), |text, one| format!("{text},{one}"));
-    let filter = EnvFilter::try_new(with_defaults(&text)).map_err(|error| error.to_string())?;
+    let filter = EnvFilter::try_new(with_default_levels(&text)).map_err(|error| error.to_string())?;
     (levels.reload)(filter).map_err(|error| error.to_string())?;
     limit_library_logs();
     levels.set = changed;
@@ -150,7 +150,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
 
 /// Adds default levels, which `filter` can override. The HTTP/2 library logs a warning for each connection with too
 /// many resets, without its address, so any client could fill the disk with them.
-fn with_defaults(filter: &str) -> String {
+fn with_default_levels(filter: &str) -> String {
     let in_this_crate = filter.split(',').filter_map(crate_directive);
     let below = in_this_crate.fold(String::new(), |below, directive| below + "," + &directive);
     format!("h2=error,{filter}{below}")
@@ -180,11 +180,11 @@ fn public_target(target: &str) -> Option<String> {
 
 /// Number of lines dropped since the start of the process because they could not be written in time.
 pub fn dropped_lines() -> u64 {
-    DROPPED.load(Ordering::Relaxed)
+    DROPPED_LOG_LINES.load(Ordering::Relaxed)
 }
 
 /// Global for the process, like the subscriber; see [`dropped_lines`].
-static DROPPED: AtomicU64 = AtomicU64::new(0);
+static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 
 /// Creates a writer and the thread that writes its lines to `sink`.
 pub fn writer(sink: impl Write + Send + 'static) -> (Writer, Guard) {
@@ -239,11 +239,11 @@ impl Write for LogLineWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
         let whole = match &self.renamed {
-            Some((name, shown)) => single_line(&text.replacen(name, shown, 1)),
-            None => single_line(&text),
+            Some((name, shown)) => escape_control_characters(&text.replacen(name, shown, 1)),
+            None => escape_control_characters(&text),
         };
         if let Err(TrySendError::Full(_)) = self.lines.try_send(whole) {
-            DROPPED.fetch_add(1, Ordering::Relaxed);
+            DROPPED_LOG_LINES.fetch_add(1, Ordering::Relaxed);
         }
         Ok(line.len())
     }
@@ -256,7 +256,7 @@ impl Write for LogLineWriter {
 /// Escapes the control characters and line separators of an event, except for its final line break. Any field may
 /// contain client input, which could otherwise forge a log line. The escapes are also valid in the strings of the JSON
 /// format.
-fn single_line(event: &str) -> Vec<u8> {
+fn escape_control_characters(event: &str) -> Vec<u8> {
     let body = event.strip_suffix('\n').unwrap_or(event);
     let mut line = String::with_capacity(event.len());
     for character in body.chars() {
@@ -301,7 +301,7 @@ impl Drop for Guard {
 /// Runs on the thread that writes to `sink`. Exits when `done` is set and the queue is empty, or when all writers are
 /// dropped.
 fn drain(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
-    let mut reported = DROPPED.load(Ordering::Relaxed);
+    let mut reported = DROPPED_LOG_LINES.load(Ordering::Relaxed);
     loop {
         let line = if done.load(Ordering::Acquire) {
             queue.try_recv().ok()
@@ -313,7 +313,7 @@ fn drain(queue: &Receiver<Vec<u8>>, mut sink: impl Write, done: &AtomicBool) {
         if sink.write_all(&line).is_err() {
             return;
         }
-        let dropped = DROPPED.load(Ordering::Relaxed);
+        let dropped = DROPPED_LOG_LINES.load(Ordering::Relaxed);
         if dropped != reported {
             let note = format!(
                 "(the log sink was too slow; dropped lines: {})\n",
@@ -362,7 +362,7 @@ mod tests {
 
     #[test]
     fn event_is_written_as_one_line() {
-        let line = single_line("user=a\r\nFAKE\u{85}\u{2028}\x1b[2J 名\n");
+        let line = escape_control_characters("user=a\r\nFAKE\u{85}\u{2028}\x1b[2J 名\n");
         assert_eq!(line, "user=a\\r\\nFAKE\\u0085\\u2028\\u001b[2J 名\n".as_bytes());
     }
 
@@ -373,7 +373,7 @@ mod tests {
             ("", "h2=error"),
             ("h2=debug,warn", "h2=debug,warn"),
         ] {
-            let filter = EnvFilter::try_new(with_defaults(given)).expect(given);
+            let filter = EnvFilter::try_new(with_default_levels(given)).expect(given);
             assert_eq!(filter.to_string(), shown);
         }
     }
@@ -386,7 +386,7 @@ mod tests {
             ("rnacos::grpc=debug", "engine::listener=debug"),
             ("rnacos::grpc::listener=off", "engine::listener=off"),
         ] {
-            assert_eq!(with_defaults(given), format!("h2=error,{given},{added}"));
+            assert_eq!(with_default_levels(given), format!("h2=error,{given},{added}"));
         }
         assert_eq!(
             public_target("engine::cluster::door").as_deref(),

@@ -71,8 +71,8 @@ impl Protocol {
 /// File name of the saved copy of the client CA certificates.
 const CLIENT_CA_COPY_NAME: &str = "clients";
 
-fn copy_path(folder: &Path, name: &str) -> PathBuf {
-    folder.join(format!("certificate-{name}"))
+fn saved_copy_path(dir: &Path, name: &str) -> PathBuf {
+    dir.join(format!("certificate-{name}"))
 }
 
 /// TLS configuration of one port.
@@ -129,36 +129,36 @@ impl Tls {
     /// # Errors
     /// [`TlsError`], which says what to do.
     pub fn load(files: Files, protocol: Protocol) -> Result<Tls, TlsError> {
-        Tls::load_or_saved(files, protocol, None)
+        Tls::load_with_fallback(files, protocol, None)
     }
 
-    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_copies`] has saved in `folder`.
+    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_copies`] has saved in `dir`.
     ///
     /// # Errors
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
-    pub fn load_or_saved(files: Files, protocol: Protocol, folder: Option<&Path>) -> Result<Tls, TlsError> {
+    pub fn load_with_fallback(files: Files, protocol: Protocol, dir: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
-            let contents = saved_copies::load(&copy_path(folder?, name), files)?;
+            let contents = saved_copies::load(&saved_copy_path(dir?, name), files)?;
             error!("failed to load the TLS files; using the saved copy of the previous ones: {why}");
             Some(contents)
         };
         let pair = vec![files.certificates.clone(), files.key.clone()];
         let read = files.clone();
-        let pair = Reloadable::load_or(
+        let pair = Reloadable::load_with_fallback(
             pair.clone(),
             move || CertificateKeyPair::read(&read.certificates, &read.key),
             |why| CertificateKeyPair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
         )?;
         let clients = files.client_authorities.clone().map(|file| {
             let files = vec![file.clone()];
-            let loaded = Reloadable::load_or(
+            let loaded = Reloadable::load_with_fallback(
                 files.clone(),
                 move || ClientCaBundle::read(&file),
                 |why| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, why)?.pop()?).ok(),
             );
             loaded.map(Arc::new)
         });
-        Tls::of(files, protocol, Arc::new(pair), clients.transpose()?)
+        Tls::from_certificates(files, protocol, Arc::new(pair), clients.transpose()?)
     }
 
     /// Creates the TLS configuration for another port with the same files.
@@ -166,7 +166,7 @@ impl Tls {
     /// # Errors
     /// The TLS library rejects the configuration.
     pub fn clone_for_protocol(&self, protocol: Protocol) -> Result<Tls, TlsError> {
-        Tls::of(
+        Tls::from_certificates(
             self.files.clone(),
             protocol,
             self.pair.clone(),
@@ -174,7 +174,7 @@ impl Tls {
         )
     }
 
-    fn of(
+    fn from_certificates(
         files: Files,
         protocol: Protocol,
         pair: Arc<Reloadable<CertificateKeyPair>>,
@@ -182,7 +182,7 @@ impl Tls {
     ) -> Result<Tls, TlsError> {
         let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
-            configs: ArcSwap::from_pointee(Configs::of(pair.get(), authorities, protocol)?),
+            configs: ArcSwap::from_pointee(Configs::from_certificates(pair.get(), authorities, protocol)?),
             files,
             protocol,
             pair,
@@ -193,7 +193,7 @@ impl Tls {
 
     /// Sets whether clients must use TLS.
     #[must_use]
-    pub fn required(self, required: bool) -> Tls {
+    pub fn with_required(self, required: bool) -> Tls {
         Tls { required, ..self }
     }
 
@@ -263,23 +263,23 @@ impl Tls {
         pair.and(clients)
     }
 
-    /// Saves copies of the files in use in `folder`, for [`Tls::load_or_saved`]. Blocks on disk I/O.
-    pub fn save_copies(&self, folder: &Path) {
+    /// Saves copies of the files in use in `dir`, for [`Tls::load_with_fallback`]. Blocks on disk I/O.
+    pub fn save_copies(&self, dir: &Path) {
         saved_copies::store(
-            &copy_path(folder, self.protocol.name()),
+            &saved_copy_path(dir, self.protocol.name()),
             &self.pair.get().contents,
         );
         if let Some(clients) = &self.clients {
             saved_copies::store(
-                &copy_path(folder, CLIENT_CA_COPY_NAME),
+                &saved_copy_path(dir, CLIENT_CA_COPY_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
         }
     }
 
     /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
-    pub fn delete_copies(folder: &Path, protocol: Protocol) {
-        saved_copies::delete(&copy_path(folder, protocol.name()));
+    pub fn delete_copies(dir: &Path, protocol: Protocol) {
+        saved_copies::delete(&saved_copy_path(dir, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
@@ -338,10 +338,10 @@ impl Tls {
         let configs = self.configs.load_full();
         let pair = self.pair.get();
         let clients = self.clients.as_ref().map(|clients| clients.get());
-        if configs.are_built_from(&pair, clients.as_ref()) {
+        if configs.match_certificates(&pair, clients.as_ref()) {
             return configs;
         }
-        match Configs::of(pair, clients, self.protocol) {
+        match Configs::from_certificates(pair, clients, self.protocol) {
             Ok(new) => {
                 let new = Arc::new(new);
                 self.configs.store(new.clone());
@@ -354,7 +354,11 @@ impl Tls {
 }
 
 impl Configs {
-    fn are_built_from(&self, pair: &Arc<CertificateKeyPair>, clients: Option<&Arc<ClientCaBundle>>) -> bool {
+    fn match_certificates(
+        &self,
+        pair: &Arc<CertificateKeyPair>,
+        clients: Option<&Arc<ClientCaBundle>>,
+    ) -> bool {
         let same_clients = match (&self.clients, clients) {
             (Some(before), Some(now)) => Arc::ptr_eq(before, now),
             (before, now) => before.is_none() && now.is_none(),
@@ -362,7 +366,7 @@ impl Configs {
         same_clients && Arc::ptr_eq(&self.pair, pair)
     }
 
-    fn of(
+    fn from_certificates(
         pair: Arc<CertificateKeyPair>,
         clients: Option<Arc<ClientCaBundle>>,
         protocol: Protocol,
@@ -384,7 +388,7 @@ impl Configs {
                 (any.clone(), any)
             }
             Some(authorities) => {
-                let any = AnyClientCertificate::wrapping(authorities.verifier.clone());
+                let any = AnyClientCertificate::from_client_verifier(authorities.verifier.clone());
                 (config(authorities.verifier.clone())?, config(Arc::new(any))?)
             }
         };

@@ -41,7 +41,7 @@ struct UrgentTask {
 ///
 /// # Cancel safety
 /// Dropping the future drops `work`.
-pub async fn urgent(work: impl Future<Output = ()> + Send + 'static) {
+pub async fn run_urgent(work: impl Future<Output = ()> + Send + 'static) {
     let (work, runtime) = (Box::pin(work), Handle::current());
     // A single-threaded runtime may run in virtual time, and its owner does not expect a second thread.
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {

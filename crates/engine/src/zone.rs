@@ -19,12 +19,12 @@ use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::{DNSClass, RecordType};
 use rand::seq::{SliceRandom as _, index};
 
-pub use self::budget::{Budgets, FREE_AMPLIFICATION_FACTOR};
+pub use self::budget::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
 use self::question::Question;
 use self::reply::Reply;
 use crate::metrics::DnsOutcome as Outcome;
 use domain::model::dns::{self, AddressLabel};
-use domain::naming::{DnsEntry, Host, RingItem, ring_order_for};
+use domain::naming::{DnsEntry, Host, RingItem, ring_indexes_for_client};
 
 /// Maximum size of a query, in bytes. Real ones are less than half as large, even with padding.
 pub const QUERY_BYTES_MAX: usize = 1_232;
@@ -49,7 +49,7 @@ pub enum Transport<'a> {
     /// The client's address may be spoofed.
     Udp {
         /// Rate-limits large responses to each address.
-        budgets: &'a mut Budgets,
+        budgets: &'a mut AddressRateLimits,
         /// Monotonic time, in milliseconds.
         now_ms: u64,
     },
@@ -73,14 +73,14 @@ pub enum Lookup {
 
 /// Buffers in which responses are built. They are reused, so that a typical response allocates nothing.
 #[derive(Debug, Default)]
-pub struct Scratch {
+pub struct ResponseBuffers {
     bytes: Vec<u8>,
     name: String,
     order: Vec<usize>,
-    srv: srv::Scratch,
+    srv: srv::SrvSelectionBuffers,
 }
 
-impl Scratch {
+impl ResponseBuffers {
     /// The last response; empty if the message was dropped.
     pub fn answer(&self) -> &[u8] {
         &self.bytes
@@ -108,7 +108,7 @@ impl Zone {
         message: &[u8],
         asker: IpAddr,
         transport: Transport<'_>,
-        scratch: &mut Scratch,
+        scratch: &mut ResponseBuffers,
         look_up: impl FnOnce(&str) -> Lookup,
     ) -> Outcome {
         scratch.bytes.clear();
@@ -144,7 +144,7 @@ impl Zone {
         }
         let ResponseBuilder { mut reply, asker, .. } = answering;
         if let Transport::Udp { budgets, now_ms } = transport
-            && !budgets.spend(now_ms, asker, message.len(), reply.size_bytes())
+            && !budgets.try_charge_response(now_ms, asker, message.len(), reply.size_bytes())
         {
             reply.drop_records();
             outcome = Outcome::Limited;
@@ -177,7 +177,7 @@ struct ResponseBuilder<'a> {
     is_dropped: bool,
     reply: Reply<'a>,
     order: &'a mut Vec<usize>,
-    srv: &'a mut srv::Scratch,
+    srv: &'a mut srv::SrvSelectionBuffers,
 }
 
 impl ResponseBuilder<'_> {
@@ -186,8 +186,8 @@ impl ResponseBuilder<'_> {
             self.write_apex_records();
         } else if let Some(address) = dns::strip_address_suffix(name).and_then(AddressLabel::parse) {
             match address {
-                IpAddr::V4(address) => self.addresses(RecordType::A, &[address]),
-                IpAddr::V6(address) => self.addresses(RecordType::AAAA, &[address]),
+                IpAddr::V4(address) => self.write_address_records(RecordType::A, &[address]),
+                IpAddr::V6(address) => self.write_address_records(RecordType::AAAA, &[address]),
             }
         } else {
             match look_up(name) {
@@ -203,12 +203,12 @@ impl ResponseBuilder<'_> {
                     }
                 }
                 Lookup::Found(DnsEntry::Service(service)) => {
-                    self.addresses(RecordType::A, &service.targets().v4);
-                    self.addresses(RecordType::AAAA, &service.targets().v6);
+                    self.write_address_records(RecordType::A, &service.targets().v4);
+                    self.write_address_records(RecordType::AAAA, &service.targets().v6);
                 }
                 Lookup::Found(DnsEntry::Ports(_) | DnsEntry::Above) => {}
                 // This name exists, because the names of addresses are its subdomains.
-                _ if name == dns::ADDRESSES => {}
+                _ if name == dns::ADDRESS_PARENT_LABEL => {}
                 Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative(ResponseCode::NXDomain),
                 Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
                 Lookup::Absent => {
@@ -235,7 +235,11 @@ impl ResponseBuilder<'_> {
 
     /// Writes addresses if the query asks for their record type. An ANY query gets the first type that exists (RFC
     /// 8482, 4.1).
-    fn addresses<Address: RingItem + Copy + Into<IpAddr>>(&mut self, kind: RecordType, all: &[Address]) {
+    fn write_address_records<Address: RingItem + Copy + Into<IpAddr>>(
+        &mut self,
+        kind: RecordType,
+        all: &[Address],
+    ) {
         if self.kind != kind && (self.kind != RecordType::ANY || self.reply.has_answers()) {
             return;
         }
@@ -249,7 +253,8 @@ impl ResponseBuilder<'_> {
             // lookup.
             self.order.extend(index::sample(random, all.len(), fitting));
         } else {
-            self.order.extend(ring_order_for(self.asker, all).take(fitting));
+            self.order
+                .extend(ring_indexes_for_client(self.asker, all).take(fitting));
         }
         self.order.shuffle(random);
         for address in self.order.iter().filter_map(|place| all.get(*place)) {

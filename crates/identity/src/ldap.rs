@@ -88,7 +88,7 @@ impl LdapAuthenticator {
     ///
     /// # Cancel safety
     /// If cancelled, the next identical request starts again.
-    pub async fn check<E>(
+    pub async fn check_credentials<E>(
         &self,
         user: &str,
         password: &str,
@@ -103,7 +103,7 @@ impl LdapAuthenticator {
             return Ok(verdict);
         }
         let deadline = clock::now() + LOGIN_TIMEOUT;
-        let waiter = self.single_flight.join(self.cache().key_of(user, password));
+        let waiter = self.single_flight.join(self.cache().cache_key(user, password));
         let Ok(_turn) = timeout_at(deadline, waiter.acquire()).await else {
             return Ok(self.fallback_outcome(user, password));
         };
@@ -150,8 +150,8 @@ impl LdapAuthenticator {
     }
 
     /// Evicts credentials from the cache, because the caller no longer knows their account.
-    pub fn forget(&self, user: &str, password: &str) {
-        self.cache().forget(user, password);
+    pub fn evict_credentials(&self, user: &str, password: &str) {
+        self.cache().evict_credentials(user, password);
     }
 
     /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.

@@ -27,7 +27,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use self::flow::Flow;
-pub use self::flow::{COOKIE_S, FlowKey, flow_key};
+pub use self::flow::{FlowKey, LOGIN_COOKIE_TTL_S, flow_key};
 use self::provider::{Outcome, Provider, sanitize_for_log};
 use self::token::{Claims, UnverifiedToken, claim, string_values};
 use crate::SetUpError;
@@ -42,7 +42,7 @@ const CACHED_TOKENS_MAX: usize = 10_000;
 const TOKEN_CACHE_TTL_S: u64 = 3_600;
 
 /// Maximum length of an account ID or name, in bytes.
-const TEXT_BYTES_MAX: usize = 255;
+const ACCOUNT_FIELD_BYTES_MAX: usize = 255;
 
 /// Authenticates users and applications with the identity provider.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ pub struct OidcUser {
 pub struct LoginRedirect {
     /// URL of the provider's login page.
     pub url: String,
-    /// The cookie that the browser must keep, for [`COOKIE_S`].
+    /// The cookie that the browser must keep, for [`LOGIN_COOKIE_TTL_S`].
     pub cookie: String,
 }
 
@@ -151,7 +151,7 @@ impl OidcAuthenticator {
     ///
     /// # Errors
     /// The provider is unresponsive.
-    pub async fn begin(&self, key: &FlowKey, page: &str) -> Result<LoginRedirect, OidcError> {
+    pub async fn begin_login(&self, key: &FlowKey, page: &str) -> Result<LoginRedirect, OidcError> {
         let description = self.track_availability(self.provider.fresh_metadata().await)?;
         let flow = Flow::begin(page, now_s());
         let query: [(&str, &str); 8] = [
@@ -174,7 +174,7 @@ impl OidcAuthenticator {
     ///
     /// # Errors
     /// The login failed. Nothing was changed.
-    pub async fn finish(
+    pub async fn finish_login(
         &self,
         key: &FlowKey,
         back: &CallbackParams<'_>,
@@ -194,7 +194,9 @@ impl OidcAuthenticator {
         if let settings::Provider::Issuer(issuer) = &self.settings.provider
             && back.issuer.is_some_and(|other| other != issuer)
         {
-            return Err(invalid("the callback came from a different issuer"));
+            return Err(invalid_response_error(
+                "the callback came from a different issuer",
+            ));
         }
         if let Some(error) = back.error {
             tracing::info!("identity provider rejected a login: {}", sanitize_for_log(error));
@@ -202,13 +204,14 @@ impl OidcAuthenticator {
         }
         let code = back.code.ok_or(OidcError::Refused)?;
         let (verifier, url) = (flow.verifier(key), &self.settings.redirect_url);
-        let tokens = self.provider.exchange(code, &verifier, url).await;
+        let tokens = self.provider.exchange_code(code, &verifier, url).await;
         let tokens = self.track_availability(tokens)?.ok_or(OidcError::Refused)?;
         let login = match &self.settings.provider {
             settings::Provider::Issuer(issuer) => {
-                self.with_id_token(issuer, &tokens, &flow.nonce(key)).await?
+                self.login_from_id_token(issuer, &tokens, &flow.nonce(key))
+                    .await?
             }
-            settings::Provider::Plain { .. } => self.with_access_token(&tokens).await?,
+            settings::Provider::Plain { .. } => self.login_from_access_token(&tokens).await?,
         };
         Ok(CompletedLogin {
             login,
@@ -226,7 +229,7 @@ impl OidcAuthenticator {
         if let Err(why) = token.check_algorithm() {
             return Ok(Err(why));
         }
-        let keys = self.track_availability(self.provider.keys_with(token.key_id()).await)?;
+        let keys = self.track_availability(self.provider.keys_containing_id(token.key_id()).await)?;
         let checked = token.check(&keys, issuer, now_s());
         if !matches!(
             checked,
@@ -239,7 +242,7 @@ impl OidcAuthenticator {
         Ok(token.check(&keys, issuer, now_s()))
     }
 
-    async fn with_id_token(
+    async fn login_from_id_token(
         &self,
         issuer: &str,
         tokens: &Value,
@@ -247,11 +250,13 @@ impl OidcAuthenticator {
     ) -> Result<ExternalLogin, OidcError> {
         let text = tokens["id_token"]
             .as_str()
-            .ok_or_else(|| invalid("the response contains no ID token"))?;
-        let token = UnverifiedToken::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
+            .ok_or_else(|| invalid_response_error("the response contains no ID token"))?;
+        let token =
+            UnverifiedToken::parse(text).ok_or_else(|| invalid_response_error("malformed ID token"))?;
         let checked = self.verify_token(&token, issuer).await?;
         let checked = checked.and_then(|claims| claims.validate_id_token(&self.settings.client_id, nonce));
-        let Claims(claims) = checked.map_err(|why| invalid(&format!("invalid ID token: {why}")))?;
+        let Claims(claims) =
+            checked.map_err(|why| invalid_response_error(&format!("invalid ID token: {why}")))?;
         let has = |name: &String| claim(&claims, name).is_some();
         let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
@@ -266,18 +271,18 @@ impl OidcAuthenticator {
             .unwrap_or_default();
         let id = claims["sub"]
             .as_str()
-            .ok_or_else(|| invalid("the ID token has no `sub` claim"))?;
-        self.login(id, &[&claims, &info])
+            .ok_or_else(|| invalid_response_error("the ID token has no `sub` claim"))?;
+        self.build_login(id, &[&claims, &info])
     }
 
     /// Plain OAuth 2 has no ID token, so the provider is queried for the owner of the access token.
-    async fn with_access_token(&self, tokens: &Value) -> Result<ExternalLogin, OidcError> {
+    async fn login_from_access_token(&self, tokens: &Value) -> Result<ExternalLogin, OidcError> {
         let token = tokens["access_token"]
             .as_str()
-            .ok_or_else(|| invalid("the response contains no access token"))?;
+            .ok_or_else(|| invalid_response_error("the response contains no access token"))?;
         let info = self.track_availability(self.provider.user_info(token).await)?;
         let info = info.ok_or_else(|| {
-            invalid("the UserInfo request was rejected, or its response is not a JSON object")
+            invalid_response_error("the UserInfo request was rejected, or its response is not a JSON object")
         })?;
         let id = ["sub", "id"].iter().find_map(|name| match &info[*name] {
             Value::String(text) => Some(text.clone()),
@@ -285,11 +290,12 @@ impl OidcAuthenticator {
             _ => None,
         });
         // An ID is required, because a name can later be reassigned to another user.
-        let id = id.ok_or_else(|| invalid("the UserInfo response has neither `id` nor `sub`"))?;
-        self.login(&id, &[&info])
+        let id =
+            id.ok_or_else(|| invalid_response_error("the UserInfo response has neither `id` nor `sub`"))?;
+        self.build_login(&id, &[&info])
     }
 
-    fn login(&self, id: &str, claims: &[&Value]) -> Result<ExternalLogin, OidcError> {
+    fn build_login(&self, id: &str, claims: &[&Value]) -> Result<ExternalLogin, OidcError> {
         let find = |name: &str| claims.iter().find_map(|claims| claim(claims, name));
         let text = |name: &str| {
             find(name)
@@ -297,10 +303,13 @@ impl OidcAuthenticator {
                 .filter(|text| !text.trim().is_empty())
         };
         let user = self.settings.user_claims.iter().find_map(|name| text(name));
-        let user =
-            user.ok_or_else(|| invalid(&format!("claim {} is missing", self.settings.user_claims[0])))?;
-        if id.is_empty() || id.len() > TEXT_BYTES_MAX || user.len() > TEXT_BYTES_MAX {
-            return Err(invalid("the account ID or name is empty or too long"));
+        let user = user.ok_or_else(|| {
+            invalid_response_error(&format!("claim {} is missing", self.settings.user_claims[0]))
+        })?;
+        if id.is_empty() || id.len() > ACCOUNT_FIELD_BYTES_MAX || user.len() > ACCOUNT_FIELD_BYTES_MAX {
+            return Err(invalid_response_error(
+                "the account ID or name is empty or too long",
+            ));
         }
         let groups = find(&self.settings.groups_claim);
         let is_missing = groups.is_none() && self.needs_groups();
@@ -320,7 +329,7 @@ impl OidcAuthenticator {
                     id: id.into(),
                     name: sanitize_for_log(shown).into(),
                 },
-                roles: self.roles(&groups_of(groups)),
+                roles: self.roles(&groups_from_claim(groups)),
                 lacks_groups: is_missing,
                 login_ms: clock::wall_ms(),
                 has_left: false,
@@ -392,7 +401,7 @@ impl OidcAuthenticator {
         audience: &str,
     ) -> Result<OidcApplication, token::InvalidProviderToken> {
         let name = claims.validate_access_token(audience)?;
-        let mut groups = groups_of(claim(&claims.0, &self.settings.groups_claim));
+        let mut groups = groups_from_claim(claim(&claims.0, &self.settings.groups_claim));
         // Application tokens also have these two claims.
         let mut user_claims = self
             .settings
@@ -437,7 +446,7 @@ impl OidcAuthenticator {
     }
 
     /// The text of the button on the login page.
-    pub fn button(&self) -> Option<&str> {
+    pub fn button_label(&self) -> Option<&str> {
         self.settings.button.as_deref()
     }
 
@@ -456,7 +465,7 @@ impl OidcAuthenticator {
     /// # Errors
     /// The provider is unresponsive.
     pub async fn logout_url(&self) -> Result<Option<String>, OidcError> {
-        let description = self.track_availability(self.provider.description().await)?;
+        let description = self.track_availability(self.provider.cached_metadata().await)?;
         let client = [("client_id", &*self.settings.client_id)];
         Ok(description
             .end_session_endpoint
@@ -510,7 +519,7 @@ pub enum AccessTokenError {
 }
 
 /// The groups in a claim. A group must not be able to impersonate an application.
-fn groups_of(claim: Option<&Value>) -> Vec<String> {
+fn groups_from_claim(claim: Option<&Value>) -> Vec<String> {
     let mut groups = claim.map(string_values).unwrap_or_default();
     groups.retain(|group| !group.starts_with(CLIENT_PREFIX));
     groups
@@ -524,7 +533,7 @@ fn with_query(url: &str, parameters: &[(&str, &str)]) -> String {
     format!("{url}{sign}{query}")
 }
 
-fn invalid(why: &str) -> OidcError {
+fn invalid_response_error(why: &str) -> OidcError {
     tracing::warn!("SSO login failed: {why}");
     OidcError::Invalid
 }

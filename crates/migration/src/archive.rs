@@ -3,20 +3,20 @@
 use std::fs::File;
 use std::path::Path;
 
-use domain::ai::mcp::moved;
-use domain::archive::{Archive, ArchiveError, ConfigDescriptor, kind_of};
+use domain::ai::mcp::relocate_config_content;
+use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
 
 use crate::item::{Config, Item, Name, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::{ItemCallback, Result, SourceError};
-use client::{Attributes, is_cipher};
+use client::{Attributes, is_cipher_data_id};
 
 /// Maximum size of a config. The server enforces and reports a lower limit.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
 /// Suffix of the error message for a metadata list without configs.
-const NOTHING_LISTED: &str = "it lists no configs";
+const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
 /// plaintext if it has the plugin. They are skipped unless `decrypts` is true.
@@ -26,7 +26,7 @@ const NOTHING_LISTED: &str = "it lists no configs";
 pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let no_config = |name: &str| {
-        SkippedItem::because(
+        SkippedItem::skip_event(
             format!("file {name}"),
             "not listed as a config in the archive's metadata",
         )
@@ -37,10 +37,10 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         Err(ArchiveError::Empty { unrecognized }) => {
             // An archive that contains only unrecognized files is an error.
             let why = "not in a group directory, or not listed in the archive's metadata";
-            let failed = |name| each(SkippedItem::failed(format!("file {name}"), why));
+            let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), why));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(ArchiveError::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
+        Err(ArchiveError::Manifest(why)) if why.ends_with(NO_CONFIGS_LISTED_SUFFIX) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
@@ -52,7 +52,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             false => Ok((about, content)),
         });
         if let Ok((about, _)) = &read
-            && is_cipher(&about.data_id)
+            && is_cipher_data_id(&about.data_id)
             && about.attributes.encrypted_data_key.is_empty()
         {
             let topic = if decrypts {
@@ -64,21 +64,21 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             if !decrypts {
                 let why = "the archive has no encryption key for this config, so its content is either plain text or \
                      cannot be decrypted";
-                each(SkippedItem::failed(format!("config {}", name(about)), why))?;
+                each(SkippedItem::failure_event(format!("config {}", name(about)), why))?;
                 continue;
             }
         }
         let found = match read {
             Ok((about, content)) => SourceEvent::Item(Item::Config(Box::new(Config {
                 name: name(&about),
-                content: moved(&about.group, &content, None, &target).unwrap_or(content),
+                content: relocate_config_content(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: attributes(&about),
                 ..Config::default()
             }))),
             Err(why) => {
                 let configs = archive.configs();
                 let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                SkippedItem::failed(format!("config {}", what.unwrap_or_default()), why)
+                SkippedItem::failure_event(format!("config {}", what.unwrap_or_default()), why)
             }
         };
         each(found)?;
@@ -86,7 +86,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
     let (unlisted, missing) = archive.unlisted_and_missing();
     unlisted.iter().try_for_each(|name| each(no_config(name)))?;
     let lost = |name| {
-        SkippedItem::failed(
+        SkippedItem::failure_event(
             format!("file {name}"),
             "listed in the metadata but missing from the archive",
         )
@@ -102,7 +102,7 @@ pub fn is_utf16(text: &str) -> bool {
 /// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
 fn attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
-    if attributes.kind == kind_of(&about.data_id) {
+    if attributes.kind == infer_config_type_name(&about.data_id) {
         attributes.kind.clear();
     }
     attributes

@@ -44,12 +44,12 @@ impl ImportFilter {
 
     /// Sets whether encrypted configs are imported as plaintext.
     #[must_use]
-    pub fn decrypted(self, decrypts: bool) -> ImportFilter {
+    pub fn with_decryption(self, decrypts: bool) -> ImportFilter {
         ImportFilter { decrypts, ..self }
     }
 
     /// Whether encrypted configs are imported as plaintext.
-    pub fn decrypts(&self) -> bool {
+    pub fn imports_plaintext(&self) -> bool {
         self.decrypts
     }
 
@@ -68,11 +68,11 @@ impl ImportFilter {
         !self.without_users
     }
 
-    fn has(&self, item: &Item) -> bool {
+    fn includes_item(&self, item: &Item) -> bool {
         match item {
             Item::User(_) | Item::Role(_) | Item::Permission(_) => self.has_users(),
             Item::Namespace(it) => self.has_namespace(&it.id),
-            item => namespace_of(item).is_none_or(|id| self.has_namespace(id)),
+            item => item_namespace(item).is_none_or(|id| self.has_namespace(id)),
         }
     }
 }
@@ -114,13 +114,13 @@ impl ImportBatcher {
     }
 
     /// Adds an item from the source. Returns a batch if one is full.
-    pub fn take(&mut self, found: SourceEvent) -> Option<Batch> {
+    pub fn push_event(&mut self, found: SourceEvent) -> Option<Batch> {
         let mut item = match found {
             SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
                 let why = "the source does not provide the password hash";
-                return self.take(SkippedItem::because(format!("user {}", it.user), why));
+                return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), why));
             }
-            SourceEvent::Item(item) if self.wanted.has(&item) => item,
+            SourceEvent::Item(item) if self.wanted.includes_item(&item) => item,
             SourceEvent::Item(_) => return None,
             SourceEvent::Left(left) => {
                 self.report.add_skipped(left);
@@ -141,14 +141,14 @@ impl ImportBatcher {
             Item::Config(it) => self.prepare_config(it),
             _ => {}
         }
-        if let Some(id) = namespace_of(&item).filter(|id| !self.used.contains(*id)) {
+        if let Some(id) = item_namespace(&item).filter(|id| !self.used.contains(*id)) {
             self.used.insert(id.to_owned());
         }
         self.add(item)
     }
 
     /// Returns the remaining batches after the source has ended.
-    pub fn end(&mut self) -> Vec<Batch> {
+    pub fn flush_remaining(&mut self) -> Vec<Batch> {
         let is_known = |id: &&String| id.is_empty() || self.declared.contains(*id) || self.used.contains(*id);
         let missing: Vec<_> = self
             .wanted
@@ -207,7 +207,7 @@ impl ImportBatcher {
 
     /// Adds an item to the batch, or returns the batch and starts a new one with the item.
     fn add(&mut self, item: Item) -> Option<Batch> {
-        let bytes = ITEM_BYTES + text_bytes(&item);
+        let bytes = ITEM_BYTES + item_content_bytes(&item);
         let is_account = |item: &Item| matches!(item, Item::User(_) | Item::Role(_) | Item::Permission(_));
         let items_max = if is_account(&item) {
             ACCOUNTS_MAX
@@ -236,7 +236,7 @@ impl Batch {
     }
 }
 
-fn namespace_of(item: &Item) -> Option<&str> {
+fn item_namespace(item: &Item) -> Option<&str> {
     match item {
         Item::Config(it) => Some(&it.name.namespace),
         Item::Variant(it) => Some(&it.config.name.namespace),
@@ -247,7 +247,7 @@ fn namespace_of(item: &Item) -> Option<&str> {
     }
 }
 
-fn text_bytes(item: &Item) -> usize {
+fn item_content_bytes(item: &Item) -> usize {
     let config = match item {
         Item::Config(it) => it,
         Item::Variant(it) => &it.config,
@@ -279,26 +279,26 @@ mod tests {
     fn batch_is_limited_by_count_and_size() {
         let mut intake = ImportBatcher::default();
         let batches: Vec<_> = (0..=ITEMS_MAX)
-            .filter_map(|number| intake.take(config("", &number.to_string(), 1)))
+            .filter_map(|number| intake.push_event(config("", &number.to_string(), 1)))
             .collect();
         assert_eq!(
             batches.iter().map(|batch| batch.items.len()).collect::<Vec<_>>(),
             [ITEMS_MAX]
         );
         let large = intake
-            .take(config("", "large", 2 * BATCH_BYTES))
+            .push_event(config("", "large", 2 * BATCH_BYTES))
             .expect("the one before");
         assert_eq!(large.items.len(), 1);
         assert_eq!(
             intake
-                .take(config("", "next", 1))
+                .push_event(config("", "next", 1))
                 .expect("the large one")
                 .items
                 .len(),
             1
         );
-        assert_eq!(intake.end().len(), 1);
-        assert!(intake.end().is_empty());
+        assert_eq!(intake.flush_remaining().len(), 1);
+        assert!(intake.flush_remaining().is_empty());
     }
 
     #[test]
@@ -314,16 +314,16 @@ mod tests {
             config("prod", "c", 1),
             user.into(),
         ] {
-            assert!(intake.take(found).is_none());
+            assert!(intake.push_event(found).is_none());
         }
-        let (items, labels) = intake.end().pop().expect("a batch").into_parts();
+        let (items, labels) = intake.flush_remaining().pop().expect("a batch").into_parts();
         // The source did not declare the namespace.
         assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
         intake.record_results(labels, items.iter().map(|_| Outcome::Created.into()).collect());
         assert_eq!(intake.report.count(Outcome::Created), 2);
         let left: Vec<_> = intake
             .report
-            .left()
+            .skipped_items()
             .iter()
             .map(|left| left.what.as_str())
             .collect();

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::notice::Topic;
 use client::{Attributes, ClusterSettings, Key, ServiceSettings};
-use domain::ai::copy::VersionCopy;
+use domain::ai::copy::ExportedAiVersion;
 use domain::model::address;
 
 /// An item stored in a registry.
@@ -25,7 +25,7 @@ pub enum Item {
     /// A config.
     Config(Box<Config>),
     /// A gray version of a config.
-    Variant(Box<Variant>),
+    Variant(Box<GrayVersionItem>),
     /// A user.
     User(User),
     /// A role assigned to a user.
@@ -37,7 +37,7 @@ pub enum Item {
     /// A persistent instance.
     Instance(Instance),
     /// A version of a prompt or skill.
-    Resource(Box<VersionCopy>),
+    Resource(Box<ExportedAiVersion>),
 }
 
 /// A namespace.
@@ -133,7 +133,7 @@ pub struct Config {
 }
 
 /// Whether this is the message that an import from a server or a database writes into the history.
-pub fn is_message_of_import(message: &str) -> bool {
+pub fn is_import_message(message: &str) -> bool {
     let source = message.strip_prefix("from ");
     source.is_some_and(|source| source.contains('/') && !source.contains(' '))
 }
@@ -161,7 +161,7 @@ impl Config {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct Variant {
+pub struct GrayVersionItem {
     /// Name of the gray version.
     pub variant: String,
     /// Selects the clients that receive the gray version.
@@ -351,7 +351,11 @@ impl Item {
             Item::Role(it) => format!("role {} of {}", it.role, it.user),
             Item::Permission(it) => format!("permission {} {} {}", it.role, it.resource, it.action),
             Item::Service(it) => format!("service {}", it.name),
-            Item::Instance(it) => format!("instance {} of {}", address::join(&it.ip, it.port), it.name),
+            Item::Instance(it) => format!(
+                "instance {} of {}",
+                address::join_host_port(&it.ip, it.port),
+                it.name
+            ),
             Item::Resource(it) => it.to_string(),
         }
     }
@@ -386,7 +390,7 @@ pub struct SkippedItem {
 
 impl SkippedItem {
     /// Reports an item that could not be read.
-    pub fn failed(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
+    pub fn failure_event(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
         SourceEvent::Left(SkippedItem {
             what: what.into(),
             why: why.into(),
@@ -395,7 +399,7 @@ impl SkippedItem {
     }
 
     /// Reports an item that is skipped.
-    pub fn because(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
+    pub fn skip_event(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
         SourceEvent::Left(SkippedItem {
             what: what.into(),
             why: why.into(),

@@ -13,7 +13,7 @@ use crate::skipped;
 use crate::source::{Result, SourceError};
 use client::{AccessList, Client, ClientError, ServerInfo};
 use domain::ai::resource;
-use domain::kinds::Copier;
+use domain::kinds::CopyOperation;
 
 const UNLISTED_GRAY_VERSIONS: &str = "tag gray versions, and beta versions without a stable version";
 
@@ -44,7 +44,7 @@ pub async fn read(
         client,
         kind,
         is_rnacos: about.is_rnacos(),
-        decrypts: wanted.decrypts(),
+        decrypts: wanted.imports_plaintext(),
         out,
     };
     for id in reader.namespaces(wanted).await? {
@@ -54,9 +54,9 @@ pub async fn read(
         reader.report_skipped_kinds(&id).await?;
     }
     if wanted.has_users() {
-        reader.accounts().await?;
+        reader.read_accounts().await?;
     }
-    reader.notices(&about).await?;
+    reader.emit_setting_notices(&about).await?;
     reader.report_unreadable(&about).await
 }
 
@@ -80,7 +80,9 @@ pub async fn read_backup_supplement(client: &mut Client, out: &Sender<SourceEven
         reader.report_skipped_kinds(&id).await?;
     }
     reader
-        .emit(SourceEvent::Left(skipped::of_cluster(Copier::Export)))
+        .emit(SourceEvent::Left(skipped::skipped_cluster_data(
+            CopyOperation::Export,
+        )))
         .await
 }
 
@@ -101,7 +103,7 @@ impl Reader<'_> {
             .map_err(|_| SourceError::Stopped)
     }
 
-    async fn notice(&self, topic: Topic, name: &impl ToString) -> Result<()> {
+    async fn emit_notice(&self, topic: Topic, name: &impl ToString) -> Result<()> {
         self.emit(SourceEvent::Notice(topic, Some(name.to_string())))
             .await
     }
@@ -109,7 +111,7 @@ impl Reader<'_> {
     /// Emits the selected namespaces that were explicitly created. Returns their IDs and those of the implicit
     /// namespaces in use.
     async fn namespaces(&mut self, wanted: &ImportFilter) -> Result<Vec<String>> {
-        let mut created = self.client.described_namespaces().await?;
+        let mut created = self.client.namespaces_with_descriptions().await?;
         // r-nacos lists every namespace that is in use.
         let mut uncreated = match self.kind {
             Kind::Nacos => self.client.implicit_namespaces(&created).await?,
@@ -118,7 +120,7 @@ impl Reader<'_> {
         created.retain(|namespace| wanted.has_namespace(&namespace.id));
         uncreated.ids.retain(|id| wanted.has_namespace(id));
         for id in &uncreated.ids {
-            self.notice(Topic::Uncreated, id).await?;
+            self.emit_notice(Topic::Uncreated, id).await?;
         }
         if let Some(why) = uncreated
             .gap
@@ -126,7 +128,7 @@ impl Reader<'_> {
         {
             self.emit(SourceEvent::Notice(Topic::UntoldNamespaces, None))
                 .await?;
-            self.emit(SkippedItem::because(
+            self.emit(SkippedItem::skip_event(
                 "namespaces that are in use but were never created",
                 why,
             ))
@@ -167,7 +169,7 @@ impl Reader<'_> {
                 Ok(names) => names.unwrap_or_default(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(error) => {
-                    self.emit(SkippedItem::because(
+                    self.emit(SkippedItem::skip_event(
                         format!("{noun}s in {id}"),
                         error.to_string(),
                     ))
@@ -178,7 +180,7 @@ impl Reader<'_> {
             for name in names {
                 match self.resource(kind, namespace, &name).await {
                     Err(SourceError::Client(error)) if !matches!(error, ClientError::Unreachable(_)) => {
-                        self.emit(SkippedItem::failed(
+                        self.emit(SkippedItem::failure_event(
                             format!("{noun} {id}/{name}"),
                             error.to_string(),
                         ))
@@ -203,7 +205,7 @@ impl Reader<'_> {
     }
 
     /// Reads users with their roles and permissions. The server may not expose them, or only to some users.
-    async fn accounts(&mut self) -> Result<()> {
+    async fn read_accounts(&mut self) -> Result<()> {
         for (list, what) in [
             (AccessList::Users, "users"),
             (AccessList::Roles, "roles"),
@@ -215,7 +217,7 @@ impl Reader<'_> {
                 Err(ClientError::NotAllowed(_)) => {
                     let why = "only administrators of the source can read them; log in as an administrator";
                     return self
-                        .emit(SkippedItem::because("users, roles and permissions", why))
+                        .emit(SkippedItem::skip_event("users, roles and permissions", why))
                         .await;
                 }
                 Err(error) => {
@@ -225,12 +227,12 @@ impl Reader<'_> {
                             "not available through the source's API; use a transfer file".to_owned()
                         }
                     };
-                    self.emit(SkippedItem::because(what, why)).await?;
+                    self.emit(SkippedItem::skip_event(what, why)).await?;
                     continue;
                 }
             };
             for row in rows {
-                self.emit(account(list, &row)).await?;
+                self.emit(account_event(list, &row)).await?;
             }
         }
         Ok(())
@@ -240,7 +242,7 @@ impl Reader<'_> {
     async fn report_skipped_kinds(&mut self, namespace: &str) -> Result<()> {
         if self.is_rnacos {
             let id = item::default_as_public(namespace);
-            for left in skipped::of_namespace(self.client, id, Copier::Import, &[]).await? {
+            for left in skipped::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await? {
                 self.emit(SourceEvent::Left(left)).await?;
             }
         }
@@ -248,8 +250,8 @@ impl Reader<'_> {
     }
 
     /// Emits the notices that result from the server's settings.
-    async fn notices(&self, about: &ServerInfo) -> Result<()> {
-        if about.has_logins || (about.release().0 == 1 && self.client.requires_login().await?) {
+    async fn emit_setting_notices(&self, about: &ServerInfo) -> Result<()> {
+        if about.has_logins || (about.major_minor_version().0 == 1 && self.client.requires_login().await?) {
             self.emit(SourceEvent::Notice(Topic::Logins, None)).await?;
         }
         if self.kind == Kind::RNacos || self.is_rnacos {
@@ -265,8 +267,10 @@ impl Reader<'_> {
 
     async fn report_unreadable(&mut self, about: &ServerInfo) -> Result<()> {
         if self.kind == Kind::Nacos {
-            self.emit(SourceEvent::Left(skipped::of_cluster(Copier::Import)))
-                .await?;
+            self.emit(SourceEvent::Left(skipped::skipped_cluster_data(
+                CopyOperation::Import,
+            )))
+            .await?;
         }
         let left = match self.kind {
             Kind::Nacos if self.is_rnacos => &[("config history", "cannot be imported through the API")][..],
@@ -303,11 +307,11 @@ impl Reader<'_> {
             ],
         };
         for (what, why) in left {
-            self.emit(SkippedItem::because(*what, *why)).await?;
+            self.emit(SkippedItem::skip_event(*what, *why)).await?;
         }
-        if about.release() >= (3, 0) {
+        if about.major_minor_version() >= (3, 0) {
             let what = "config attributes use, effect and schema";
-            self.emit(SkippedItem::because(
+            self.emit(SkippedItem::skip_event(
                 what,
                 "not available through the source's API",
             ))
@@ -323,7 +327,7 @@ fn may_have_mysql(about: &ServerInfo) -> bool {
 }
 
 /// Converts a row of a list of users, roles or permissions.
-fn account(list: AccessList, row: &Value) -> SourceEvent {
+fn account_event(list: AccessList, row: &Value) -> SourceEvent {
     let text = |name: &str| {
         row.get(name)
             .and_then(Value::as_str)

@@ -24,7 +24,7 @@ const GRAY_TABLE: &str = "config_info_gray";
 const LEGACY_GRAY_TABLES: &[&str] = &["config_info_beta", "config_info_tag"];
 
 /// MySQL error code for a table that does not exist.
-const NO_TABLE: u16 = 1146;
+const NO_SUCH_TABLE_CODE: u16 = 1146;
 
 /// Database credentials.
 #[derive(Clone)]
@@ -66,15 +66,15 @@ pub async fn read(
     };
     reader.namespaces().await?;
     reader.configs().await?;
-    if !reader.variants(GRAY_TABLE).await? {
+    if !reader.read_gray_versions(GRAY_TABLE).await? {
         for table in LEGACY_GRAY_TABLES {
-            reader.variants(table).await?;
+            reader.read_gray_versions(table).await?;
         }
     }
     reader.accounts().await?;
     reader.resources().await?;
     reader
-        .emit(SkippedItem::because(
+        .emit(SkippedItem::skip_event(
             "services",
             "Nacos does not store them in its database; import them from the Nacos URL",
         ))
@@ -103,7 +103,7 @@ impl Reader<'_> {
     async fn table(&mut self, name: &str) -> Result<Option<Vec<Row>>> {
         match self.connection.query(format!("SELECT * FROM {name}")).await {
             Ok(rows) => Ok(Some(rows)),
-            Err(Error::Server(error)) if error.code == NO_TABLE => Ok(None),
+            Err(Error::Server(error)) if error.code == NO_SUCH_TABLE_CODE => Ok(None),
             Err(error) => Err(mysql_error(&error)),
         }
     }
@@ -126,13 +126,13 @@ impl Reader<'_> {
     }
 
     /// Emits the gray versions in a table. Returns whether the table exists.
-    async fn variants(&mut self, table: &str) -> Result<bool> {
+    async fn read_gray_versions(&mut self, table: &str) -> Result<bool> {
         let mut known = std::collections::BTreeSet::new();
         let Some(rows) = self.table(table).await? else {
             return Ok(false);
         };
         for row in rows {
-            let name = name(&row);
+            let name = name_from_row(&row);
             let found = match variant_of_table(table, &row) {
                 Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => match content(&row) {
                     Ok(content) => SourceEvent::Item(Item::Variant(Box::new(Variant {
@@ -148,7 +148,7 @@ impl Reader<'_> {
                     Err(why) => SkippedItem::failed(format!("variant {variant} of {name}"), why),
                 },
                 Ok(_) => continue,
-                Err(why) => SkippedItem::because(format!("a gray version of {name}"), why),
+                Err(why) => SkippedItem::skip_event(format!("a gray version of {name}"), why),
             };
             self.emit(found).await?;
         }
@@ -165,7 +165,7 @@ impl Reader<'_> {
                 Some(_) => "the database table does not contain the content; import it from the Nacos URL",
                 None => "rnacos does not import this resource type from table ai_resource",
             };
-            self.emit(SkippedItem::because(what, why)).await?;
+            self.emit(SkippedItem::skip_event(what, why)).await?;
         }
         Ok(())
     }
@@ -177,7 +177,7 @@ impl Reader<'_> {
                 let password = text(&row, "password");
                 self.emit(Item::User(User { user, password })).await?;
             } else {
-                self.emit(SkippedItem::because(
+                self.emit(SkippedItem::skip_event(
                     format!("user {user}"),
                     "the user is disabled",
                 ))
@@ -200,7 +200,7 @@ impl Reader<'_> {
     }
 }
 
-fn name(row: &Row) -> Name {
+fn name_from_row(row: &Row) -> Name {
     Name::new(
         &text(row, "tenant_id"),
         &text(row, "group_id"),

@@ -44,7 +44,7 @@ pub enum Topic {
 
 impl Topic {
     /// Explanation and recommended action.
-    pub fn text(self) -> &'static str {
+    pub fn explanation(self) -> &'static str {
         match self {
             Topic::Logins => {
                 "Client authentication is enabled in the source but not in this cluster: set \
@@ -129,7 +129,7 @@ impl Notices {
     pub fn add(&mut self, topic: Topic, name: Option<String>) {
         let notice = self.0.entry(topic).or_insert_with(|| Notice {
             topic,
-            text: topic.text(),
+            text: topic.explanation(),
             count: 0,
             names: Vec::new(),
         });
@@ -145,7 +145,7 @@ impl Notices {
     }
 
     /// Whether there is a notice on this topic.
-    pub fn has(&self, topic: Topic) -> bool {
+    pub fn has_topic(&self, topic: Topic) -> bool {
         self.0.contains_key(&topic)
     }
 

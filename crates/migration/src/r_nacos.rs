@@ -25,4 +25,4 @@ pub use self::transfer::{MAGIC, read_transfer};
 pub use self::writer::{ItemWriteResult, TransferWriter};
 
 /// Why a prompt or a skill is not exported.
-pub const NO_RESOURCES: &str = "r-nacos does not support prompts or skills";
+pub const PROMPTS_AND_SKILLS_UNSUPPORTED: &str = "r-nacos does not support prompts or skills";

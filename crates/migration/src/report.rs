@@ -140,7 +140,7 @@ struct ReportedItemJson<'a> {
 
 impl Report {
     /// Creates an empty report that lists at most this many items per outcome.
-    pub fn brief(names_max: usize) -> Report {
+    pub fn with_listing_limit(names_max: usize) -> Report {
         Report {
             names_max: Some(names_max),
             ..Report::default()
@@ -171,7 +171,7 @@ impl Report {
     }
 
     /// Adds an item that exists only in the target.
-    pub fn add_surplus(&mut self, what: String, why: &str) {
+    pub fn add_target_only_item(&mut self, what: String, why: &str) {
         if self.names_max.is_none_or(|most| self.surplus.len() < most) {
             self.surplus.push(SkippedItem {
                 what,
@@ -183,18 +183,18 @@ impl Report {
 
     /// Adds the target's configs that the source does not have, for example because they were deleted from the source
     /// after an earlier import.
-    pub fn add_surplus_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
+    pub fn add_target_only_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
         let unread: BTreeSet<_> = self.left.iter().map(|left| left.what.clone()).collect();
         for name in of_target {
             let what = format!("config {name}");
             if !self.md5s.contains_key(&name) && !unread.contains(&what) {
-                self.add_surplus(what, "exists only on this server");
+                self.add_target_only_item(what, "exists only on this server");
             }
         }
     }
 
     /// Items that exist only in the target.
-    pub fn surplus(&self) -> &[SkippedItem] {
+    pub fn target_only_items(&self) -> &[SkippedItem] {
         &self.surplus
     }
 
@@ -204,7 +204,7 @@ impl Report {
     }
 
     /// The skipped items.
-    pub fn left(&self) -> &[SkippedItem] {
+    pub fn skipped_items(&self) -> &[SkippedItem] {
         &self.left
     }
 
@@ -250,7 +250,7 @@ impl Report {
     }
 
     /// Number of configs that have a newer change in the target.
-    pub fn newer_configs(&self) -> usize {
+    pub fn newer_config_count(&self) -> usize {
         self.newer
             .iter()
             .filter(|item| item.starts_with("config "))
@@ -258,7 +258,7 @@ impl Report {
     }
 
     /// The report as JSON, in the form of [`ReportJson`].
-    pub fn json(&self, is_dry_run: bool) -> Value {
+    pub fn to_json(&self, is_dry_run: bool) -> Value {
         let items = self.items.iter().map(|(item, it)| ReportedItemJson {
             item,
             outcome: it.outcome,
@@ -301,7 +301,7 @@ mod tests {
 
     #[test]
     fn brief_report_counts_all_items_and_lists_some() {
-        let mut report = Report::brief(2);
+        let mut report = Report::with_listing_limit(2);
         for number in 0..5 {
             report.add(format!("config {number}"), Outcome::Created.into());
             report.add(format!("config e{number}"), Outcome::Equal.into());
@@ -321,10 +321,10 @@ mod tests {
             (report.count(Outcome::Created), report.count(Outcome::Equal)),
             (5, 5)
         );
-        assert_eq!((report.left().len(), report.skipped_count()), (2, 5));
+        assert_eq!((report.skipped_items().len(), report.skipped_count()), (2, 5));
         assert!(report.has_conflicts_or_rejections() && report.is_incomplete());
         assert_eq!(
-            report.json(true)["counts"],
+            report.to_json(true)["counts"],
             json!({"created": 5, "changed": 0, "equal": 5, "kept": 0, "refused": 1})
         );
     }

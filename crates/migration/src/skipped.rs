@@ -6,7 +6,7 @@ use http::Method;
 
 use crate::item::SkippedItem;
 use client::{Client, ClientError, Result};
-use domain::kinds::{Copier, StoredKind};
+use domain::kinds::{CopyOperation, StoredKind};
 
 /// The rnacos route that counts the contents of a namespace.
 const NAMESPACE_COUNTS_ROUTE: &str = "/v3/console/rnacos/namespaces/holdings";
@@ -16,10 +16,10 @@ const NAMESPACE_COUNTS_ROUTE: &str = "/v3/console/rnacos/namespaces/holdings";
 ///
 /// # Errors
 /// The source does not respond.
-pub async fn of_namespace(
+pub async fn skipped_namespace_data(
     source: &mut Client,
     namespace: &str,
-    copier: Copier,
+    copier: CopyOperation,
     more: &[(StoredKind, &'static str)],
 ) -> Result<Vec<SkippedItem>> {
     let counts = namespace_counts(source, namespace).await?;
@@ -32,13 +32,16 @@ pub async fn of_namespace(
     let Some(counts) = counts else {
         let names: Vec<_> = named.map(|(kind, _)| kind.name()).collect();
         let why = "the source does not report whether any exist".to_owned();
-        return Ok(vec![left(format!("{} in {namespace}", names.join(", ")), why)]);
+        return Ok(vec![skipped_item(
+            format!("{} in {namespace}", names.join(", ")),
+            why,
+        )]);
     };
     let found = named.filter_map(|(kind, why)| {
         let count = counts
             .get(serde_json::to_value(kind).ok()?.as_str()?)
             .filter(|count| **count > 0)?;
-        Some(left(
+        Some(skipped_item(
             format!("{} in {namespace} ({count})", kind.name()),
             why.to_owned(),
         ))
@@ -52,7 +55,7 @@ pub(crate) async fn namespace_counts(
     namespace: &str,
 ) -> Result<Option<BTreeMap<String, usize>>> {
     match source
-        .own(Method::GET, NAMESPACE_COUNTS_ROUTE, &[("namespaceId", namespace)])
+        .request_extension(Method::GET, NAMESPACE_COUNTS_ROUTE, &[("namespaceId", namespace)])
         .await
     {
         Ok(counts) => Ok(serde_json::from_value(counts).ok()),
@@ -62,15 +65,15 @@ pub(crate) async fn namespace_counts(
 }
 
 /// The cluster-wide kinds of data that the copy operation skips.
-pub fn of_cluster(copier: Copier) -> SkippedItem {
+pub fn skipped_cluster_data(copier: CopyOperation) -> SkippedItem {
     let names: Vec<_> = copier.skipped_cluster_kinds().map(StoredKind::name).collect();
-    left(
+    skipped_item(
         names.join(", "),
         "these are specific to each cluster; configure them again in the target".to_owned(),
     )
 }
 
-fn left(what: String, why: String) -> SkippedItem {
+fn skipped_item(what: String, why: String) -> SkippedItem {
     SkippedItem {
         what,
         why,

@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::item::{Instance, Item, Name};
 use crate::report::{ItemImportResult, Outcome};
-use domain::follow::{BaseEntry, BaseMd5s, RegistryId, SyncKey, instance_md5, matching_registries};
+use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, instance_md5, matching_registries};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 
 /// The route that reads and writes the sync base (the MD5s of each item at the last sync).
-pub const ROUTE: &str = "/v3/console/rnacos/follow/base";
+pub const SYNC_BASE_ROUTE: &str = "/v3/console/rnacos/follow/base";
 
 /// The key of an item in the sync base (the state at the last sync), and its MD5; `None` for kinds that the sync base
 /// does not track.
@@ -20,11 +20,11 @@ pub fn base_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
         Item::Namespace(it) if it.is_implicit => None,
         Item::Namespace(it) => Some((
             SyncKey::Namespace(NamespaceId::new(&it.id)),
-            BaseMd5s::EXISTS.ours,
+            BaseMd5s::NAMESPACE_EXISTS.ours,
         )),
-        Item::Config(it) => Some((config(&it.name), Md5::of(it.content.as_bytes()))),
+        Item::Config(it) => Some((config_sync_key(&it.name), Md5::of(it.content.as_bytes()))),
         Item::Instance(it) => Some((
-            instance(&it.name, &it.ip, it.port, &it.cluster),
+            instance_sync_key(&it.name, &it.ip, it.port, &it.cluster),
             md5_of_instance(it),
         )),
         _ => None,
@@ -40,7 +40,7 @@ pub fn md5_of_instance(it: &Instance) -> Md5 {
     instance_md5(it.weight, it.enabled, metadata)
 }
 
-fn config(name: &Name) -> SyncKey {
+fn config_sync_key(name: &Name) -> SyncKey {
     SyncKey::Config(ConfigKey::new(
         &NamespaceId::new(&name.namespace),
         &name.group,
@@ -48,14 +48,14 @@ fn config(name: &Name) -> SyncKey {
     ))
 }
 
-fn instance(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey {
+fn instance_sync_key(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey {
     let service = ServiceKey::new(&NamespaceId::new(&name.namespace), &name.group, &name.name);
     SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
 /// Previous IDs of an import source in a sync base (the state at the last sync), such as the ID of its database. `md5s`
 /// are the MD5s of all its configs.
-pub fn aliases(base: &[BaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
+pub fn previous_source_ids(base: &[SyncBaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
     })
@@ -78,7 +78,7 @@ pub enum Drift {
 
 impl Drift {
     /// Compares the MD5s of source and target with their MD5s at the last sync (`base`), given in the same order.
-    pub fn between(source: Md5, target: Option<Md5>, base: Option<(Md5, Md5)>) -> Drift {
+    pub fn from_md5s(source: Md5, target: Option<Md5>, base: Option<(Md5, Md5)>) -> Drift {
         let Some((source_before, target_before)) = base else {
             return Drift::None;
         };
@@ -190,19 +190,19 @@ impl Row {
     ///
     /// # Errors
     /// A field is invalid.
-    pub fn parse(&self) -> Result<(SyncKey, Option<BaseEntry>), &'static str> {
+    pub fn parse(&self) -> Result<(SyncKey, Option<SyncBaseEntry>), &'static str> {
         let (about, texts) = match &self.key {
             RowKey::Namespace { namespace } => {
                 (SyncKey::Namespace(NamespaceId::new(namespace)), vec![namespace])
             }
-            RowKey::Config(it) => (config(it), vec![&it.namespace, &it.group, &it.name]),
+            RowKey::Config(it) => (config_sync_key(it), vec![&it.namespace, &it.group, &it.name]),
             RowKey::Instance {
                 service: it,
                 ip,
                 port,
                 cluster,
             } => (
-                instance(it, ip, *port, cluster),
+                instance_sync_key(it, ip, *port, cluster),
                 vec![&it.namespace, &it.group, &it.name, ip, cluster],
             ),
         };
@@ -222,7 +222,7 @@ impl Row {
         let agreed = BaseMd5s { theirs, ours };
         Ok((
             about.clone(),
-            Some(BaseEntry {
+            Some(SyncBaseEntry {
                 about,
                 agreed,
                 registry,
@@ -249,8 +249,8 @@ mod tests {
             (new, Some(other), Drift::Conflict),
             (new, None, Drift::DeletionConflict),
         ] {
-            assert_eq!(Drift::between(source, target, Some((old, old))), expected);
-            assert_eq!(Drift::between(source, target, None), Drift::None);
+            assert_eq!(Drift::from_md5s(source, target, Some((old, old))), expected);
+            assert_eq!(Drift::from_md5s(source, target, None), Drift::None);
         }
     }
 
@@ -258,15 +258,19 @@ mod tests {
     fn rows_round_trip() {
         let (name, registry) = (Name::new("prod", "g", "名"), RegistryId(u64::MAX));
         let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
-        for about in [namespace, config(&name), instance(&name, "::1", 80, "c")] {
-            let agreed = BaseMd5s::on(Md5::of(b"a"));
+        for about in [
+            namespace,
+            config_sync_key(&name),
+            instance_sync_key(&name, "::1", 80, "c"),
+        ] {
+            let agreed = BaseMd5s::with_same_md5(Md5::of(b"a"));
             let json = serde_json::to_string(&Row::new(&about, Some(agreed), registry)).expect("it is JSON");
             let row: Row = serde_json::from_str(&json).expect("it is a row");
             assert_eq!(
                 row.parse(),
                 Ok((
                     about.clone(),
-                    Some(BaseEntry {
+                    Some(SyncBaseEntry {
                         about,
                         agreed,
                         registry

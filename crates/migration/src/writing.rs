@@ -8,7 +8,7 @@ use http::Method;
 use crate::item::{Instance, Permission, Role, Service};
 
 /// Number of attempts to update a cluster. In Nacos 1, a new service becomes visible only shortly after the response.
-const ATTEMPTS: u32 = 20;
+const CLUSTER_UPDATE_ATTEMPTS: u32 = 20;
 /// Delay between attempts to update a cluster.
 const CLUSTER_RETRY_DELAY: Duration = Duration::from_millis(250);
 
@@ -23,21 +23,21 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
         ("namespaceId", service.name.public_namespace()),
         ("groupName", &service.name.group),
         ("serviceName", &service.name.name),
-        ("ephemeral", flag(service.ephemeral)),
+        ("ephemeral", bool_param(service.ephemeral)),
         ("protectThreshold", &threshold),
         ("metadata", &metadata),
         ("selector", &service.selector),
     ];
     let verb = if is_new { Method::POST } else { Method::PUT };
     let done = client
-        .modern(verb.clone(), "/v3/admin/ns/service", &params)
+        .request_v3(verb.clone(), "/v3/admin/ns/service", &params)
         .await?;
     if done.is_some() {
         return Ok(());
     }
     // API v1 of Nacos 2 creates only persistent services, in which applications cannot register.
     if is_new && service.ephemeral {
-        match client.old(verb.clone(), "/v2/ns/service", &params).await {
+        match client.request_v1(verb.clone(), "/v2/ns/service", &params).await {
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
                 let why = "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
                      after one has registered";
@@ -48,7 +48,7 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
             done => return done.map(drop),
         }
     }
-    client.old(verb, "/v1/ns/service", &params).await.map(drop)
+    client.request_v1(verb, "/v1/ns/service", &params).await.map(drop)
 }
 
 /// Writes the cluster settings of an existing service.
@@ -60,7 +60,7 @@ pub async fn set_clusters(client: &mut Client, service: &Service) -> Result<()> 
         let mut attempt = 1;
         loop {
             match set_cluster(client, service, name, cluster).await {
-                Err(ClientError::NotFound(_)) if attempt < ATTEMPTS => {
+                Err(ClientError::NotFound(_)) if attempt < CLUSTER_UPDATE_ATTEMPTS => {
                     tokio::time::sleep(CLUSTER_RETRY_DELAY).await
                 }
                 done => break done?,
@@ -83,7 +83,7 @@ async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &Cl
         ("clusterName", name),
         ("healthChecker", &it.checker),
         ("checkPort", &port),
-        ("useInstancePort4Check", flag(it.use_instance_port)),
+        ("useInstancePort4Check", bool_param(it.use_instance_port)),
         ("metadata", &metadata),
     ];
     let paths = Paths {
@@ -110,7 +110,7 @@ pub async fn override_instance(client: &mut Client, it: &Instance) -> Result<()>
     send_instance(client, Method::PUT, it).await
 }
 
-fn flag(is: bool) -> &'static str {
+fn bool_param(is: bool) -> &'static str {
     if is { "true" } else { "false" }
 }
 
@@ -125,8 +125,8 @@ async fn send_instance(client: &mut Client, verb: Method, it: &Instance) -> Resu
         ("ip", &it.ip),
         ("port", &port),
         ("weight", &weight),
-        ("enabled", flag(it.enabled)),
-        ("healthy", flag(it.healthy)),
+        ("enabled", bool_param(it.enabled)),
+        ("healthy", bool_param(it.healthy)),
         ("metadata", &metadata),
         ("ephemeral", "false"),
     ];
@@ -189,8 +189,8 @@ struct Paths {
 }
 
 async fn write(client: &mut Client, verb: Method, paths: Paths, params: &[(&str, &str)]) -> Result<()> {
-    if client.modern(verb.clone(), paths.v3, params).await?.is_none() {
-        client.old(verb, paths.v1, params).await?;
+    if client.request_v3(verb.clone(), paths.v3, params).await?.is_none() {
+        client.request_v1(verb, paths.v1, params).await?;
     }
     Ok(())
 }

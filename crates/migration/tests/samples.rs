@@ -18,7 +18,7 @@ use tempfile::TempDir;
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/migration");
 
 /// The directory inside `rnacos-data-folder.tar.gz`.
-const UNPACKED: &str = "r-data";
+const UNPACKED_DATA_DIR: &str = "r-data";
 
 fn unpack(archive: &Path, into: &Path) {
     let unpacked = Command::new("tar")
@@ -31,20 +31,20 @@ fn unpack(archive: &Path, into: &Path) {
 }
 
 fn samples() -> (TempDir, Value) {
-    let folder = tempfile::tempdir().expect("a folder");
-    unpack(&Path::new(FIXTURES).join("samples.tar.gz"), folder.path());
-    unpack(&folder.path().join("rnacos-data-folder.tar.gz"), folder.path());
+    let dir = tempfile::tempdir().expect("a folder");
+    unpack(&Path::new(FIXTURES).join("samples.tar.gz"), dir.path());
+    unpack(&dir.path().join("rnacos-data-folder.tar.gz"), dir.path());
     let expected = File::open(Path::new(FIXTURES).join("expected.json")).expect("a file");
-    (folder, serde_json::from_reader(expected).expect("JSON"))
+    (dir, serde_json::from_reader(expected).expect("JSON"))
 }
 
-fn read(folder: &Path, name: &str, namespace: &str) -> Vec<SourceEvent> {
+fn read(dir: &Path, name: &str, namespace: &str) -> Vec<SourceEvent> {
     let mut found = Vec::new();
     let each: ItemCallback<'_> = &mut |one| {
         found.push(one);
         Ok(())
     };
-    let path = folder.join(name);
+    let path = dir.join(name);
     let read = if name.ends_with(".zip") {
         read_archive(&path, namespace, true, each)
     } else if path.is_dir() {
@@ -82,7 +82,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
     let kind = expected_field(file, config, key, "type");
     if carries("type") && !kind.is_empty() {
         // A type that can be inferred from the Data ID may be omitted.
-        let found = attributes.stored(&found.name.name).kind;
+        let found = attributes.to_stored_attributes(&found.name.name).kind;
         assert_eq!(found, ConfigType::from_name(&kind), "type of {key}");
     }
     for (field, found) in [
@@ -154,25 +154,34 @@ fn check_file(name: &str, file: &Value, expected: &Value, found: &[SourceEvent])
 
 #[test]
 fn sample_files_yield_stored_data() {
-    let (folder, expected) = samples();
+    let (dir, expected) = samples();
     for (name, file) in expected["files"].as_object().expect("files") {
         if name.ends_with(".db") && !cfg!(feature = "sqlite") {
             continue;
         }
         let namespace = file["namespaces"][0].as_str().expect("an id");
-        check_file(name, file, &expected, &read(folder.path(), name, namespace));
+        check_file(name, file, &expected, &read(dir.path(), name, namespace));
         // A directory is archived for transfer to another machine.
         if name.ends_with(".tar.gz") {
-            check_file(name, file, &expected, &read(folder.path(), UNPACKED, namespace));
+            check_file(
+                name,
+                file,
+                &expected,
+                &read(dir.path(), UNPACKED_DATA_DIR, namespace),
+            );
         }
     }
 }
 
 #[test]
 fn r_nacos_users_and_instances_are_imported() {
-    let (folder, expected) = samples();
-    for name in ["rnacos-transfer.data", "rnacos-data-folder.tar.gz", UNPACKED] {
-        let found = read(folder.path(), name, "");
+    let (dir, expected) = samples();
+    for name in [
+        "rnacos-transfer.data",
+        "rnacos-data-folder.tar.gz",
+        UNPACKED_DATA_DIR,
+    ] {
+        let found = read(dir.path(), name, "");
         let items = || {
             found.iter().filter_map(|one| match one {
                 SourceEvent::Item(item) => Some(item),
@@ -217,8 +226,8 @@ fn r_nacos_users_and_instances_are_imported() {
 
 #[test]
 fn corrupt_files_are_not_read_as_partial_data() {
-    let (folder, _) = samples();
-    let whole = std::fs::read(folder.path().join("rnacos-sqlite-to-data.data")).expect("a file");
+    let (dir, _) = samples();
+    let whole = std::fs::read(dir.path().join("rnacos-sqlite-to-data.data")).expect("a file");
     for end in (0..whole.len()).step_by(97) {
         let mut count = 0;
         let read = read_transfer(&whole[..end], &mut |_| {
@@ -229,14 +238,14 @@ fn corrupt_files_are_not_read_as_partial_data() {
         assert!(read.is_err() || count > 0, "cut off after {end} bytes");
     }
     assert!(read_transfer(&b"PK"[..], &mut |_| Ok(())).is_err());
-    assert!(read_data_dir(folder.path(), &mut |_| Ok(())).is_err());
-    assert!(matches!(SkippedItem::because("a", "b"), SourceEvent::Left(_)));
+    assert!(read_data_dir(dir.path(), &mut |_| Ok(())).is_err());
+    assert!(matches!(SkippedItem::skip_event("a", "b"), SourceEvent::Left(_)));
 }
 
 #[test]
 fn wrong_file_format_is_reported() {
-    let (folder, _) = samples();
-    let path = folder.path().join("file");
+    let (dir, _) = samples();
+    let path = dir.path().join("file");
     let refused = |bytes: &[u8]| {
         std::fs::write(&path, bytes).expect("a file");
         let read = read_file(&path, &mut |_| Ok(()));
@@ -255,7 +264,7 @@ fn wrong_file_format_is_reported() {
         let mut command = Command::new("tar");
         let packed = command
             .arg("-C")
-            .arg(folder.path())
+            .arg(dir.path())
             .arg("-c")
             .args(arguments)
             .output();
@@ -282,8 +291,8 @@ mod sqlite {
 
     #[test]
     fn import_never_widens_permissions() {
-        let (folder, _) = samples();
-        let found = read(folder.path(), "rnacos-sqlite.db", "");
+        let (dir, _) = samples();
+        let found = read(dir.path(), "rnacos-sqlite.db", "");
         let roles = found.iter().filter_map(|one| match one {
             SourceEvent::Item(Item::Role(role)) => Some(format!("{} of {}", role.role, role.user)),
             _ => None,
@@ -297,11 +306,11 @@ mod sqlite {
 
     #[test]
     fn incomplete_file_is_reported() {
-        let (folder, _) = samples();
-        let path = folder.path().join("rnacos-sqlite.db");
+        let (dir, _) = samples();
+        let path = dir.path().join("rnacos-sqlite.db");
         let database = Connection::open(&path).expect("a database");
         database.execute("DELETE FROM tb_user", ()).expect("a table");
-        let found = read(folder.path(), "rnacos-sqlite.db", "");
+        let found = read(dir.path(), "rnacos-sqlite.db", "");
         assert!(
             found
                 .iter()

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use domain::ai::resource::{AiResourceError, Content, Contents, Resource, State};
+use domain::ai::resource::{AiResourceError, Content, Resource, State, VersionContentChanges};
 use domain::ai::version::{Version, compare};
 use domain::ai::{Object, agent, mcp};
 use domain::model::Md5;
@@ -28,7 +28,7 @@ pub fn check(data: &[u8]) {
     let (mut resource, mut stored) = (Resource::default(), BTreeSet::new());
     while !input.is_empty() {
         let before = resource.clone();
-        match step(&mut resource, &mut input) {
+        match apply_arbitrary_operation(&mut resource, &mut input) {
             Ok(contents) => {
                 for (version, content) in contents {
                     match content {
@@ -43,8 +43,11 @@ pub fn check(data: &[u8]) {
     }
 }
 
-fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, AiResourceError> {
-    let version = VERSIONS[input.below(VERSIONS.len())];
+fn apply_arbitrary_operation(
+    resource: &mut Resource,
+    input: &mut Input<'_>,
+) -> Result<VersionContentChanges, AiResourceError> {
+    let version = VERSIONS[input.number_below(VERSIONS.len())];
     let content = |input: &mut Input<'_>| {
         let bytes = Bytes::copy_from_slice(input.bytes(2));
         Content {
@@ -55,17 +58,19 @@ fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, AiRe
             now_ms: 7,
         }
     };
-    let none = |()| Contents::new();
-    match input.below(9) {
+    let none = |()| VersionContentChanges::new();
+    match input.number_below(9) {
         0 => {
-            let wanted = input.flag().then_some(version);
-            let made = resource.create_draft(wanted, input.flag(), content(input));
+            let wanted = input.read_bool().then_some(version);
+            let made = resource.create_draft(wanted, input.read_bool(), content(input));
             made.map(|(_, contents)| contents)
         }
         1 => resource.change_draft(content(input)),
         2 => resource.delete_draft(),
-        3 => resource.submit(Some(version), 7).map(|_| Contents::new()),
-        4 => resource.submit(None, 7).map(|_| Contents::new()),
+        3 => resource
+            .submit(Some(version), 7)
+            .map(|_| VersionContentChanges::new()),
+        4 => resource.submit(None, 7).map(|_| VersionContentChanges::new()),
         5 => resource.publish(version, 7).map(none),
         6 => resource.force_publish(version, 7).map(none),
         7 => resource.take_offline(version, 7).map(none),
@@ -82,7 +87,7 @@ fn check_invariants(resource: &Resource, stored: &BTreeSet<Box<str>>) {
     let drafts = resource.versions.iter().filter(|one| one.state == State::Draft);
     assert!(drafts.count() <= 1);
     let number = |version: &str| Version::parse(version).expect("a version");
-    let greatest = resource.online().map(|one| number(&one.version)).max();
+    let greatest = resource.online_versions().map(|one| number(&one.version)).max();
     assert_eq!(resource.latest().map(|one| number(&one.version)), greatest);
     for version in resource.labels.values() {
         let state = resource.version(version).map(|one| one.state);
@@ -94,16 +99,16 @@ fn check_invariants(resource: &Resource, stored: &BTreeSet<Box<str>>) {
 }
 
 fn check_client_json(object: &Object) {
-    if let Ok(card) = agent::complete(object.clone()) {
-        let again = agent::complete(card.clone());
+    if let Ok(card) = agent::normalize_card(object.clone()) {
+        let again = agent::normalize_card(card.clone());
         assert_eq!(again.as_ref(), Ok(&card), "a card that is completed again");
     }
     let mut summary = mcp::Summary(object.clone());
     let latest = summary.latest().map(str::to_owned);
-    summary.release("7", object, false, 0);
+    summary.release_version("7", object, false, 0);
     let _any = (summary.all_versions(), mcp::addresses(object, |_| Vec::new()));
     if let Some(latest) = latest {
-        summary.hide(&latest, State::Offline, 0);
+        summary.hide_version(&latest, State::Offline, 0);
         assert_ne!(summary.latest(), Some(&*latest));
         assert!(compare(&latest, &latest).is_eq());
     }

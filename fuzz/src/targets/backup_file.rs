@@ -12,7 +12,7 @@ use raft::LogBase;
 use storage::backup::BackupFile;
 
 use super::snapshot_stream::{self, Row};
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
 use crate::input::Input;
 
@@ -21,16 +21,16 @@ const OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    let folder = super::temp_dir();
-    let path = folder.path().join("a.backup");
+    let dir = super::temp_dir();
+    let path = dir.path().join("a.backup");
     fs::write(&path, data).expect("a file");
-    let _any = bounded("a backup", 8 * data.len() + OVERHEAD_BYTES, || read(&path));
+    let _any = assert_memory_limit("a backup", 8 * data.len() + OVERHEAD_BYTES, || read_backup(&path));
     let mut input = Input::new(data);
-    let manifest = input.short_bytes().to_vec();
-    let rows = snapshot_stream::rows(&mut input);
-    let file = write(&manifest, &rows);
+    let manifest = input.length_prefixed_bytes().to_vec();
+    let rows = snapshot_stream::arbitrary_rows(&mut input);
+    let file = encode_backup(&manifest, &rows);
     fs::write(&path, &file).expect("a file");
-    assert_eq!(read(&path), Some((manifest, rows)), "an intact file");
+    assert_eq!(read_backup(&path), Some((manifest, rows)), "an intact file");
     let mut damaged = file.clone();
     if let Some(damage) = Damage::choose(&mut input, file.len()) {
         damage.apply(&mut damaged);
@@ -40,12 +40,12 @@ pub fn check(data: &[u8]) {
     }
     if damaged != file {
         fs::write(&path, &damaged).expect("a file");
-        assert_eq!(read(&path), None, "damage that is not reported");
+        assert_eq!(read_backup(&path), None, "damage that is not reported");
     }
 }
 
 /// Reads the manifest and all rows of a backup; `None` on any error.
-fn read(path: &Path) -> Option<(Vec<u8>, Vec<Row>)> {
+fn read_backup(path: &Path) -> Option<(Vec<u8>, Vec<Row>)> {
     let named = |error: storage::OpenError| {
         assert!(error.to_string().contains("a.backup"), "{error}");
     };
@@ -59,21 +59,26 @@ fn read(path: &Path) -> Option<(Vec<u8>, Vec<Row>)> {
 }
 
 /// A minimal writer for the format in docs/internals/storage-format.md.
-fn write(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
+fn encode_backup(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     let mut out = b"rnacosBK".to_vec();
     out.extend(1u32.to_le_bytes());
     out.extend((manifest.len() as u32).to_le_bytes());
     out.extend(manifest);
     out.extend(crc32fast::hash(&out).to_le_bytes());
     let membership = snapshot_stream::membership(1);
-    out.extend(snapshot_stream::write(LogBase::default(), &membership, rows, 64));
+    out.extend(snapshot_stream::encode_snapshot(
+        LogBase::default(),
+        &membership,
+        rows,
+        64,
+    ));
     out
 }
 
 /// Seed inputs: intact files, and some with an invalid header.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let rows: Vec<Row> = (0..5).map(|n| (vec![1, n], vec![n; 30])).collect();
-    let whole = write(b"{\"node\":1}", &rows);
+    let whole = encode_backup(b"{\"node\":1}", &rows);
     let mut newer = whole.clone();
     newer[8] = 2;
     let mut long = whole.clone();

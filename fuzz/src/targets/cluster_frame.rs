@@ -10,36 +10,40 @@ use bytes::BytesMut;
 use engine::cluster::{decode, encode};
 use raft::{ADDRESS_BYTES_MAX, Append, Body, Configuration, Message};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
 use crate::input::Input;
-use crate::messages::{ReceiverState, message};
+use crate::messages::{ReceiverState, arbitrary_message};
 
 /// Maximum memory per byte of input; see [`super::command`].
-const EXPANSION_MAX: usize = 160;
+const MEMORY_PER_INPUT_BYTE_MAX: usize = 160;
 
 /// Size of a frame's length prefix.
-const LENGTH_BYTES: usize = 4;
+const LENGTH_PREFIX_BYTES: usize = 4;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    let decoded = bounded("a frame", EXPANSION_MAX * data.len() + (4 << 10), || decode(data));
+    let decoded = assert_memory_limit(
+        "a frame",
+        MEMORY_PER_INPUT_BYTE_MAX * data.len() + (4 << 10),
+        || decode(data),
+    );
     if let Ok(message) = decoded {
-        assert_eq!(decode(&frame(&message)).as_ref(), Ok(&message));
+        assert_eq!(decode(&encode_frame(&message)).as_ref(), Ok(&message));
     }
     check_generated_message(data);
 }
 
 fn check_generated_message(data: &[u8]) {
     let mut input = Input::new(data);
-    let message = message(&mut input, &ReceiverState::default());
-    let frame = frame(&message);
+    let message = arbitrary_message(&mut input, &ReceiverState::default());
+    let frame = encode_frame(&message);
     match decode(&frame) {
         Ok(decoded) => assert_eq!(decoded, message),
         Err(error) => assert!(!is_consistent(&message), "{error}: {message:?}"),
     }
     let mut damaged = frame.clone();
-    for _ in 0..1 + input.below(3) {
+    for _ in 0..1 + input.number_below(3) {
         if let Some(damage) = Damage::choose(&mut input, frame.len()) {
             damage.apply(&mut damaged);
         }
@@ -53,24 +57,24 @@ fn check_generated_message(data: &[u8]) {
 }
 
 /// Encodes a message as a frame without its length prefix.
-fn frame(message: &Message) -> Vec<u8> {
+fn encode_frame(message: &Message) -> Vec<u8> {
     let mut out = BytesMut::new();
     encode(message, &mut out).expect("a small message");
     let length = u32::from_be_bytes([out[0], out[1], out[2], out[3]]) as usize;
-    assert_eq!(length, out.len() - LENGTH_BYTES);
-    out[LENGTH_BYTES..].to_vec()
+    assert_eq!(length, out.len() - LENGTH_PREFIX_BYTES);
+    out[LENGTH_PREFIX_BYTES..].to_vec()
 }
 
 /// True if the message is consistent, as every message from a correct peer is.
 fn is_consistent(message: &Message) -> bool {
     match &message.body {
-        Body::Append(append) => is_chained(append),
+        Body::Append(append) => has_valid_checksum_chain(append),
         Body::Snapshot(chunk) => is_valid_membership(&chunk.meta.configuration),
         _ => true,
     }
 }
 
-fn is_chained(append: &Append) -> bool {
+fn has_valid_checksum_chain(append: &Append) -> bool {
     let mut index = append.previous.index.0;
     let contiguous = append.entries.iter().all(|entry| {
         index = index.wrapping_add(1);
@@ -99,8 +103,8 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         for n in 0..40u8 {
             bytes.extend([n, 3, n.wrapping_mul(7), 1]);
         }
-        let message = message(&mut Input::new(&bytes), &ReceiverState::default());
-        seeds.push((format!("seed-frame-{kind:02}"), frame(&message)));
+        let message = arbitrary_message(&mut Input::new(&bytes), &ReceiverState::default());
+        seeds.push((format!("seed-frame-{kind:02}"), encode_frame(&message)));
         seeds.push((format!("seed-made-{kind:02}"), bytes));
     }
     seeds

@@ -8,11 +8,11 @@
 mod naming;
 
 use bytes::Bytes;
-use domain::config::batch::{Expected, Step};
+use domain::config::batch::{Step, StepPrecondition};
 use domain::config::{
-    Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, VersionSelector,
+    Authorship, ConfigId, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector,
 };
-use domain::lock::{Edit, Kind, LockKey, LockRequester};
+use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceData;
 use domain::state::{
@@ -21,15 +21,15 @@ use domain::state::{
 };
 use raft::{Boot, Incarnation, NodeId};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::input::Input;
 
 /// Maximum memory per byte of input. An empty element of a list has two bytes and takes up to 216 in memory. A
 /// growing list exists twice while it is copied.
-const EXPANSION_MAX: usize = 384;
+const MEMORY_PER_INPUT_BYTE_MAX: usize = 384;
 
 /// Number of kinds of commands.
-const KINDS: usize = 12 + naming::KINDS;
+const COMMAND_KIND_COUNT: usize = 12 + naming::NAMING_COMMAND_KIND_COUNT;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
@@ -42,8 +42,8 @@ pub fn check(data: &[u8]) {
 
 fn check_raw_bytes(data: &[u8]) {
     let payload = Bytes::copy_from_slice(data);
-    let bytes_max = EXPANSION_MAX * data.len() + (4 << 10);
-    let decoded = bounded("an envelope", bytes_max, || Envelope::decode(&payload));
+    let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * data.len() + (4 << 10);
+    let decoded = assert_memory_limit("an envelope", bytes_max, || Envelope::decode(&payload));
     let Ok(envelope) = decoded else {
         return;
     };
@@ -54,7 +54,7 @@ fn check_raw_bytes(data: &[u8]) {
     assert_eq!(again.command.as_ref(), Ok(command));
     assert_eq!(again.operation, Some(operation));
     assert_eq!(again.low_watermark, envelope.low_watermark);
-    for key in keys(command) {
+    for key in config_keys(command) {
         assert!(key.is_storable(), "{key} cannot be stored");
         assert_eq!(ConfigKey::from_bytes(key.as_bytes()).as_ref(), Some(key));
     }
@@ -65,7 +65,7 @@ fn check_raw_bytes(data: &[u8]) {
     assert_eq!(command.encode(operation, envelope.low_watermark), encoded);
 }
 
-fn keys(command: &Command) -> Vec<&ConfigKey> {
+fn config_keys(command: &Command) -> Vec<&ConfigKey> {
     match command {
         Command::ConfigPut(publish) => vec![&publish.key],
         Command::ConfigRemove(removal) => vec![&removal.key],
@@ -91,14 +91,14 @@ fn check_generated_command(data: &[u8]) {
         counter: input.number(),
     };
     let low_watermark = input.number();
-    let command = command(&mut input);
+    let command = arbitrary_command(&mut input);
     let encoded = command.encode(operation, low_watermark);
     let envelope = Envelope::decode(&encoded).expect("an envelope");
     assert_eq!(
         (envelope.operation, envelope.low_watermark),
         (Some(operation), low_watermark)
     );
-    let impossible = keys(&command).iter().any(|key| !key.is_storable())
+    let impossible = config_keys(&command).iter().any(|key| !key.is_storable())
         || naming::names_in_command(&command)
             .iter()
             .any(|place| !place.is_storable())
@@ -117,67 +117,67 @@ fn check_generated_command(data: &[u8]) {
     }
 }
 
-fn lock(input: &mut Input<'_>) -> Edit {
+fn arbitrary_lock_edit(input: &mut Input<'_>) -> LockEdit {
     let lock = LockKey {
-        kind: [Kind::Plain, Kind::Reentrant, Kind::NonReentrant][input.below(3)],
-        name: format!("lock {}", input.below(9)).into(),
+        kind: [Kind::Plain, Kind::Reentrant, Kind::NonReentrant][input.number_below(3)],
+        name: format!("lock {}", input.number_below(9)).into(),
     };
-    let owner = Box::from(["a", "b"][input.below(2)]);
+    let owner = Box::from(["a", "b"][input.number_below(2)]);
     let asker = LockRequester {
         connection: "c".into(),
         owner: Box::clone(&owner),
     };
     let lease_ms = input.u64();
-    match input.below(5) {
-        0 => Edit::Acquire {
+    match input.number_below(5) {
+        0 => LockEdit::Acquire {
             lock,
             asker,
             lease_ms,
             wait_ms: input.u64(),
         },
-        1 => Edit::Release { lock, owner },
-        2 => Edit::Renew {
+        1 => LockEdit::Release { lock, owner },
+        2 => LockEdit::Renew {
             lock,
             asker,
             lease_ms,
         },
-        3 => Edit::Leave { lock, owner },
-        _ => Edit::End(vec![(lock, lease_ms); input.below(5)]),
+        3 => LockEdit::Leave { lock, owner },
+        _ => LockEdit::End(vec![(lock, lease_ms); input.number_below(5)]),
     }
 }
 
-fn command(input: &mut Input<'_>) -> Command {
-    match input.below(KINDS) {
+fn arbitrary_command(input: &mut Input<'_>) -> Command {
+    match input.number_below(COMMAND_KIND_COUNT) {
         0 => Command::OpenSession,
-        1 => Command::ConfigPut(Box::new(publish(input))),
+        1 => Command::ConfigPut(Box::new(arbitrary_publish(input))),
         2 => Command::ConfigRemove(Removal {
-            key: key(input),
-            variant: input.flag().then(|| input.text()),
+            key: arbitrary_config_key(input),
+            variant: input.read_bool().then(|| input.read_string()),
             authorship: authorship(input),
         }),
         3 => Command::ConfigRemoveBatch {
-            configs: (0..input.below(5))
-                .map(|_| (key(input), ConfigId(input.number())))
+            configs: (0..input.number_below(5))
+                .map(|_| (arbitrary_config_key(input), ConfigId(input.number())))
                 .collect(),
             authorship: authorship(input),
         },
         4 => Command::NamespaceCreate(NamespaceData {
-            id: NamespaceId::new(&input.text()),
-            name: input.text(),
-            description: input.text(),
+            id: NamespaceId::new(&input.read_string()),
+            name: input.read_string(),
+            description: input.read_string(),
             now_ms: input.u64() as i64,
         }),
         5 => Command::NamespaceUpdate(NamespaceData {
             id: NamespaceId::new("dev"),
-            name: input.text(),
-            description: input.text(),
+            name: input.read_string(),
+            description: input.read_string(),
             now_ms: input.u64() as i64,
         }),
         6 => Command::NamespaceDelete(NamespaceId::new("dev")),
         7 => Command::TrimHistory {
             before_ms: input.u64() as i64,
             rows_max: input.u32(),
-            retained: input.flag().then(|| RetainedRow {
+            retained: input.read_bool().then(|| RetainedRow {
                 id: input.u64(),
                 day: input.u64(),
             }),
@@ -187,81 +187,87 @@ fn command(input: &mut Input<'_>) -> Command {
             before_ms: input.u64() as i64,
             rows_max: input.u32(),
         },
-        10 => Command::Lock(Box::new(lock(input))),
-        kind if kind < 11 + naming::KINDS => naming::command(kind - 11, input),
-        _ => Command::ConfigBatch((0..input.below(5)).map(|_| step(input)).collect()),
+        10 => Command::Lock(Box::new(arbitrary_lock_edit(input))),
+        kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::command(kind - 11, input),
+        _ => Command::ConfigBatch(
+            (0..input.number_below(5))
+                .map(|_| arbitrary_batch_step(input))
+                .collect(),
+        ),
     }
 }
 
-fn step(input: &mut Input<'_>) -> Step {
-    let expected = match input.below(3) {
-        0 => Expected::Anything,
-        1 => Expected::Nothing,
-        _ => Expected::Content(Md5(input.u128().to_le_bytes())),
+fn arbitrary_batch_step(input: &mut Input<'_>) -> Step {
+    let expected = match input.number_below(3) {
+        0 => StepPrecondition::Anything,
+        1 => StepPrecondition::Nothing,
+        _ => StepPrecondition::Content(Md5(input.u128().to_le_bytes())),
     };
-    if input.flag() {
+    if input.read_bool() {
         let removal = Removal {
-            key: key(input),
-            variant: input.flag().then(|| input.text()),
+            key: arbitrary_config_key(input),
+            variant: input.read_bool().then(|| input.read_string()),
             authorship: authorship(input),
         };
         return Step::remove(removal, expected);
     }
     let publish = Publish {
-        expectation: Expectation::None,
-        ..publish(input)
+        expectation: PublishPrecondition::None,
+        ..arbitrary_publish(input)
     };
     Step::publish(publish, expected)
 }
 
-fn publish(input: &mut Input<'_>) -> Publish {
+fn arbitrary_publish(input: &mut Input<'_>) -> Publish {
     use ConfigType::{Html, Json, Properties, Text, Toml, Unset, Xml, Yaml};
-    let content = input.text();
-    let expectation = if input.flag() {
-        Expectation::Md5(Md5(input.u128().to_le_bytes()))
+    let content = input.read_string();
+    let expectation = if input.read_bool() {
+        PublishPrecondition::Md5(Md5(input.u128().to_le_bytes()))
     } else {
-        Expectation::None
+        PublishPrecondition::None
     };
-    let variant = if input.flag() {
+    let variant = if input.read_bool() {
         let rule = GrayRule {
-            kind: RuleKind::from_name(&input.text()),
-            version: input.text().into(),
-            expression: input.text().into(),
+            kind: RuleKind::from_name(&input.read_string()),
+            version: input.read_string().into(),
+            expression: input.read_string().into(),
             priority: input.u32() as i32,
         };
         VersionSelector::Gray {
-            name: input.text().into(),
+            name: input.read_string().into(),
             rule,
         }
     } else {
         VersionSelector::Formal
     };
     Publish {
-        kind: [Text, Json, Xml, Yaml, Html, Properties, Toml, Unset][input.below(8)],
-        app_name: input.flag().then(|| input.text()),
-        tags: input
-            .flag()
-            .then(|| (0..input.below(4)).map(|_| input.text().into()).collect()),
-        description: optional_text(input),
-        purpose: optional_text(input),
-        effect: optional_text(input),
-        schema: optional_text(input),
-        encrypted_data_key: input.text(),
+        kind: [Text, Json, Xml, Yaml, Html, Properties, Toml, Unset][input.number_below(8)],
+        app_name: input.read_bool().then(|| input.read_string()),
+        tags: input.read_bool().then(|| {
+            (0..input.number_below(4))
+                .map(|_| input.read_string().into())
+                .collect()
+        }),
+        description: arbitrary_optional_string(input),
+        purpose: arbitrary_optional_string(input),
+        effect: arbitrary_optional_string(input),
+        schema: arbitrary_optional_string(input),
+        encrypted_data_key: input.read_string(),
         expectation,
         variant,
-        ..Publish::new(key(input), content, authorship(input))
+        ..Publish::new(arbitrary_config_key(input), content, authorship(input))
     }
 }
 
 /// Generates an optional string; an empty one becomes `None`.
-fn optional_text(input: &mut Input<'_>) -> Option<String> {
-    Some(input.text()).filter(|text| !text.is_empty())
+fn arbitrary_optional_string(input: &mut Input<'_>) -> Option<String> {
+    Some(input.read_string()).filter(|text| !text.is_empty())
 }
 
-fn key(input: &mut Input<'_>) -> ConfigKey {
-    let namespace = NamespaceId::new(&input.text());
-    let (group, data_id) = (input.text(), input.text());
-    if input.flag() {
+fn arbitrary_config_key(input: &mut Input<'_>) -> ConfigKey {
+    let namespace = NamespaceId::new(&input.read_string());
+    let (group, data_id) = (input.read_string(), input.read_string());
+    if input.read_bool() {
         return ConfigKey::new(&namespace, "DEFAULT_GROUP", "app.yaml");
     }
     ConfigKey::new(&namespace, &group, &data_id)
@@ -270,9 +276,9 @@ fn key(input: &mut Input<'_>) -> ConfigKey {
 fn authorship(input: &mut Input<'_>) -> Authorship {
     Authorship {
         now_ms: input.u64() as i64,
-        user: input.text(),
-        ip: input.text(),
-        message: input.text(),
+        user: input.read_string(),
+        ip: input.read_string(),
+        message: input.read_string(),
         history_max: input.u32(),
     }
 }
@@ -289,13 +295,13 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         ("seed-empty".to_owned(), Vec::new()),
         ("seed-newer".to_owned(), vec![ENVELOPE_VERSION + 1, 8, 1]),
     ];
-    for kind in 0..KINDS as u8 {
+    for kind in 0..COMMAND_KIND_COUNT as u8 {
         let mut bytes = vec![3, 2, 1, 9, 5, kind];
         for n in 0..60 {
             bytes.extend([5, b'a' + n % 26, b'b', b'-', b'1' + n % 9, 1]);
         }
         let mut input = Input::new(&bytes[5..]);
-        let encoded = command(&mut input).encode(operation, 9).to_vec();
+        let encoded = arbitrary_command(&mut input).encode(operation, 9).to_vec();
         seeds.push((format!("seed-encoded-{kind}"), encoded));
         seeds.push((format!("seed-made-{kind}"), bytes));
     }

@@ -9,17 +9,17 @@ use migration::r_nacos::read_data_dir;
 use super::temp_dir;
 
 /// The `index` file of a node with log 1 and no snapshot: an eight-byte header, then the message.
-const INDEX: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 4, 0x0a, 2, 8, 1];
+const INDEX_FILE_BYTES: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 4, 0x0a, 2, 8, 1];
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    let folder = temp_dir();
+    let dir = temp_dir();
     let log = [&[0; 4_096][..], data].concat();
-    for (name, content) in [("db_lock", &[][..]), ("index", INDEX), ("log_1", &log)] {
-        fs::write(folder.path().join(name), content).expect("a file");
+    for (name, content) in [("db_lock", &[][..]), ("index", INDEX_FILE_BYTES), ("log_1", &log)] {
+        fs::write(dir.path().join(name), content).expect("a file");
     }
     // An error is one of the two allowed results.
-    drop(read_data_dir(folder.path(), &mut |_| Ok(())));
+    drop(read_data_dir(dir.path(), &mut |_| Ok(())));
 }
 
 /// Seed inputs: log entries of each kind.

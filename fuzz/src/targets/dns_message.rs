@@ -12,13 +12,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Host, Instance, Origin, Owner, Registry, StampClock};
-use engine::zone::{Budgets, FREE_AMPLIFICATION_FACTOR, Lookup, Scratch, Transport, Zone};
+use engine::zone::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR, Lookup, ResponseBuffers, Transport, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};
 use hickory_proto::rr::rdata::opt::EdnsOption;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 
 const CLIENT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 /// Memory for one response, including the first lookup of the largest service.
@@ -28,16 +28,16 @@ struct DnsFixture {
     zone: Zone,
     registry: Registry,
     /// UDP response budgets in which the budget of [`CLIENT_ADDRESS`] is exhausted.
-    spent: Budgets,
+    spent: AddressRateLimits,
 }
 
 thread_local! {
-    static SITE: RefCell<DnsFixture> = RefCell::new(DnsFixture::new());
+    static DNS_FIXTURE: RefCell<DnsFixture> = RefCell::new(DnsFixture::new());
 }
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    SITE.with_borrow_mut(
+    DNS_FIXTURE.with_borrow_mut(
         |DnsFixture {
              zone,
              registry,
@@ -45,8 +45,8 @@ pub fn check(data: &[u8]) {
          }| {
             let mut ask = |transport: Transport<'_>| respond(zone, registry, data, transport);
             let over_tcp = ask(Transport::Tcp);
-            let over_udp = ask(udp(&mut Budgets::default()));
-            let limited = ask(udp(spent));
+            let over_udp = ask(udp_transport(&mut AddressRateLimits::default()));
+            let limited = ask(udp_transport(spent));
             if over_tcp.is_empty() {
                 return assert!(over_udp.is_empty() && limited.is_empty());
             }
@@ -54,21 +54,21 @@ pub fn check(data: &[u8]) {
             if let Ok(question) = Message::from_vec(data) {
                 assert!(over_udp.len() <= usize::from(question.max_payload()));
             }
-            assert!(!read(data, &over_tcp).truncation);
-            read(data, &over_udp);
-            read(data, &limited);
+            assert!(!parse_and_check_response(data, &over_tcp).truncation);
+            parse_and_check_response(data, &over_udp);
+            parse_and_check_response(data, &limited);
             assert_eq!(respond(zone, registry, &over_udp, Transport::Tcp), [0; 0]);
         },
     );
 }
 
-fn udp(budgets: &mut Budgets) -> Transport<'_> {
+fn udp_transport(budgets: &mut AddressRateLimits) -> Transport<'_> {
     Transport::Udp { budgets, now_ms: 0 }
 }
 
 fn respond(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Transport<'_>) -> Vec<u8> {
-    bounded("an answer", MEMORY_BYTES_MAX, || {
-        let scratch = &mut Scratch::default();
+    assert_memory_limit("an answer", MEMORY_BYTES_MAX, || {
+        let scratch = &mut ResponseBuffers::default();
         let look_up = |name: &str| Lookup::Found(registry.dns_entry(name));
         zone.answer(message, CLIENT_ADDRESS, transport, scratch, look_up);
         scratch.answer().to_vec()
@@ -76,7 +76,7 @@ fn respond(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Tran
 }
 
 /// Parses a response, and checks it against its query.
-fn read(question: &[u8], answer: &[u8]) -> Message {
+fn parse_and_check_response(question: &[u8], answer: &[u8]) -> Message {
     let decoder = &mut BinDecoder::new(question);
     let header = Header::read(decoder).expect("an answered message has a header");
     let query = Query::read(decoder).expect("an answered message has a question");
@@ -105,12 +105,12 @@ impl DnsFixture {
         }
         let (zone, mut spent) = (
             Zone::new("nacos", 5, Host::Address(CLIENT_ADDRESS)),
-            Budgets::default(),
+            AddressRateLimits::default(),
         );
         // The response to the second query exceeds the free size by one byte, which exhausts the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
-            let message = bytes(&question(name, kind));
-            while respond(&zone, &mut registry, &message, udp(&mut spent)).len() > message.len() {}
+            let message = encode_message(&build_query(name, kind));
+            while respond(&zone, &mut registry, &message, udp_transport(&mut spent)).len() > message.len() {}
         }
         DnsFixture {
             zone,
@@ -120,41 +120,41 @@ impl DnsFixture {
     }
 }
 
-fn question(name: &str, kind: RecordType) -> Message {
+fn build_query(name: &str, kind: RecordType) -> Message {
     let mut message = Message::new(7, MessageType::Query, OpCode::Query);
     message.add_query(Query::query(Name::from_ascii(name).expect("a name"), kind));
     message
 }
 
-fn bytes(message: &Message) -> Vec<u8> {
+fn encode_message(message: &Message) -> Vec<u8> {
     message.to_vec().expect("a message")
 }
 
 /// Seed inputs: queries for each kind of name, and messages with additional records.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
-    let mut with_edns = question("wide.g.nacos.", RecordType::SRV);
+    let mut with_edns = build_query("wide.g.nacos.", RecordType::SRV);
     let mut edns = Edns::new();
     edns.set_max_payload(1_232).set_dnssec_ok(true);
     edns.options_mut().insert(EdnsOption::Unknown(10, vec![7; 8]));
     with_edns.set_edns(edns);
-    let mut update = question("nacos.", RecordType::SOA);
+    let mut update = build_query("nacos.", RecordType::SOA);
     update.metadata.op_code = OpCode::Update;
     let name = Name::from_ascii("s.nacos.").expect("a name");
     update.add_authority(Record::from_rdata(name, 5, RData::A(Ipv4Addr::LOCALHOST.into())));
     let longest = format!("{}nacos.", format!("{}.", "a".repeat(60)).repeat(4));
     let seeds = [
-        ("a", question("S.nAcOs.", RecordType::A)),
-        ("aaaa", question("wide.g.public.nacos.", RecordType::AAAA)),
-        ("srv", question("_http._tcp.s.nacos.", RecordType::SRV)),
-        ("address", question("10-0-0-1.addr.nacos.", RecordType::ANY)),
-        ("above", question("g.nacos.", RecordType::A)),
-        ("ns", question("nacos.", RecordType::NS)),
-        ("other-zone", question("s.example.", RecordType::A)),
-        ("longest", question(&longest, RecordType::A)),
+        ("a", build_query("S.nAcOs.", RecordType::A)),
+        ("aaaa", build_query("wide.g.public.nacos.", RecordType::AAAA)),
+        ("srv", build_query("_http._tcp.s.nacos.", RecordType::SRV)),
+        ("address", build_query("10-0-0-1.addr.nacos.", RecordType::ANY)),
+        ("above", build_query("g.nacos.", RecordType::A)),
+        ("ns", build_query("nacos.", RecordType::NS)),
+        ("other-zone", build_query("s.example.", RecordType::A)),
+        ("longest", build_query(&longest, RecordType::A)),
         ("edns", with_edns),
         ("update", update),
     ];
     seeds
-        .map(|(name, message)| (format!("seed-{name}"), bytes(&message)))
+        .map(|(name, message)| (format!("seed-{name}"), encode_message(&message)))
         .into()
 }

@@ -16,7 +16,7 @@ use proto::nacos::naming::*;
 use proto::nacos::remote::*;
 use proto::nacos::{self, HEADERS_MAX, Message, Payload, PayloadError, wire};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::input::Input;
 
 /// Maximum memory per byte of JSON. `{},` can become an [`Instance`] of about 250 bytes, and a growing list briefly
@@ -32,22 +32,22 @@ const FIXED_OVERHEAD_BYTES: usize = 4 << 10;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    stream(data);
-    payload(data);
-    json(data);
+    check_frame_stream(data);
+    check_payload(data);
+    check_json_messages(data);
     check_generated_request(data);
 }
 
-fn stream(data: &[u8]) {
+fn check_frame_stream(data: &[u8]) {
     // The limit is twice the received bytes, since the last chunk exists while it is copied to the message. Memory
     // reserved for a partial message is added to that, but must not depend on the announced length.
     let bound = 3 * data.len() + (64 << 10) + FIXED_OVERHEAD_BYTES;
-    let (whole, end) = bounded("frames", bound, || split_frames(data, data.len().max(1)));
+    let (whole, end) = assert_memory_limit("frames", bound, || split_frames(data, data.len().max(1)));
     let size = 1 + usize::from(data.len() as u8 % 7);
     assert_eq!(split_frames(data, size), (whole.clone(), end), "pieces of {size}");
     for Frame { message, .. } in whole {
         assert!(message.len() <= MESSAGE_BYTES_MAX);
-        payload(&message);
+        check_payload(&message);
     }
 }
 
@@ -67,10 +67,10 @@ fn split_frames(data: &[u8], size: usize) -> (Vec<Frame>, Option<FrameError>) {
     (frames, None)
 }
 
-fn payload(data: &[u8]) {
+fn check_payload(data: &[u8]) {
     let bytes = Bytes::copy_from_slice(data);
     let bound = PAYLOAD_EXPANSION_MAX * data.len() + FIXED_OVERHEAD_BYTES;
-    let ours = bounded("a payload", bound, || Payload::decode(bytes));
+    let ours = assert_memory_limit("a payload", bound, || Payload::decode(bytes));
     if let Ok(ours) = &ours {
         // None of these functions may panic, for any message.
         let headers = ours
@@ -78,7 +78,7 @@ fn payload(data: &[u8]) {
             .filter(|(key, _)| ours.header(key).is_some())
             .count();
         assert!(headers <= HEADERS_MAX);
-        json(ours.json());
+        check_json_messages(ours.json());
     }
     let Ok(generated) = wire::Payload::decode(data) else {
         return;
@@ -101,12 +101,12 @@ fn payload(data: &[u8]) {
 }
 
 /// Parses the JSON input as each message type.
-fn json(text: &[u8]) {
+fn check_json_messages(text: &[u8]) {
     // A serialized message must round-trip. This is a macro because the two values borrow from different buffers.
     macro_rules! come_back {
         ($($name:ident)*) => {$(
-            if let Some(message) = read::<$name<'_>>(text) {
-                let payload = written(&message);
+            if let Some(message) = parse_json::<$name<'_>>(text) {
+                let payload = encode_checked_payload(&message);
                 let again: $name<'_> = payload.read().expect("what is written is read");
                 assert_eq!(again, message);
             }
@@ -128,25 +128,25 @@ fn json(text: &[u8]) {
     check_serializes::<BatchInstanceRequest<'_>>(text);
     check_serializes::<NotifySubscriberRequest<'_>>(text);
     check_serializes::<QueryServiceResponse<'_>>(text);
-    if let Some(ack) = read::<Ack<'_>>(text) {
+    if let Some(ack) = parse_json::<Ack<'_>>(text) {
         let _ = ack.is_success();
     }
     // The values that clients report about themselves can be any JSON, including null.
-    drop(read::<ClientConfigMetricResponse<'_>>(text));
+    drop(parse_json::<ClientConfigMetricResponse<'_>>(text));
 }
 
 fn check_serializes<'a, M: Message + serde::Deserialize<'a>>(text: &'a [u8]) {
-    if let Some(message) = read::<M>(text) {
-        drop(written(&message));
+    if let Some(message) = parse_json::<M>(text) {
+        drop(encode_checked_payload(&message));
     }
 }
 
-fn read<'a, M: serde::Deserialize<'a>>(text: &'a [u8]) -> Option<M> {
+fn parse_json<'a, M: serde::Deserialize<'a>>(text: &'a [u8]) -> Option<M> {
     let bound = JSON_EXPANSION_MAX * text.len() + FIXED_OVERHEAD_BYTES;
-    bounded("a message", bound, || nacos::read::<M>(text)).ok()
+    assert_memory_limit("a message", bound, || nacos::read::<M>(text)).ok()
 }
 
-fn written<M: Message>(message: &M) -> Payload {
+fn encode_checked_payload<M: Message>(message: &M) -> Payload {
     let payload = Payload::decode(nacos::payload(message)).expect("what is written is a payload");
     assert_eq!(payload.type_name(), M::TYPE);
     let value = serde_json::from_slice(payload.json()).expect("with JSON in it");
@@ -166,11 +166,11 @@ fn has_null(value: &serde_json::Value) -> bool {
 /// Checks that the server reads a request as the client has encoded it. The request is generated from the input.
 fn check_generated_request(data: &[u8]) {
     let mut input = Input::new(data);
-    let headers: Vec<(String, String)> = (0..input.below(4))
-        .map(|_| (input.text(), input.text()))
+    let headers: Vec<(String, String)> = (0..input.number_below(4))
+        .map(|_| (input.read_string(), input.read_string()))
         .collect();
     let headers: Vec<(&str, &str)> = headers.iter().map(|(key, value)| (&**key, &**value)).collect();
-    let client_ip = input.text();
+    let client_ip = input.read_string();
     let content = String::from_utf8_lossy(input.rest());
     let request = ConfigPublishRequest {
         content,

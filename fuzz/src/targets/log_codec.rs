@@ -11,7 +11,7 @@ use bytes::Bytes;
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, Term};
 use storage::codec::{self, HEADER_BYTES};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::input::Input;
 
 /// Memory allowed in addition to the payload: the shared header of `Bytes`.
@@ -25,15 +25,15 @@ pub fn check(data: &[u8]) {
 
 fn check_raw_bytes(data: &[u8]) {
     let shared = Bytes::copy_from_slice(data);
-    let decoded = bounded("decode", OVERHEAD_BYTES, || codec::decode(&shared));
-    let copied = bounded("decode_slice", data.len() + OVERHEAD_BYTES, || {
+    let decoded = assert_memory_limit("decode", OVERHEAD_BYTES, || codec::decode(&shared));
+    let copied = assert_memory_limit("decode_slice", data.len() + OVERHEAD_BYTES, || {
         codec::decode_slice(data)
     });
     assert_eq!(decoded, copied, "the two decoders disagree");
     let Ok((entry, length)) = decoded else { return };
     assert_eq!(codec::encoded_len(&entry), length);
     assert_eq!(
-        encoded(&entry),
+        encode_entry(&entry),
         data[..length],
         "another record has the same meaning"
     );
@@ -50,11 +50,11 @@ fn check_generated_record(data: &[u8]) {
         term: Term(input.number()),
         index: Index(input.number()),
     };
-    let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][input.below(3)];
+    let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][input.number_below(3)];
     let previous = Checksum(input.u32());
-    let payload = Bytes::copy_from_slice(input.short_bytes());
+    let payload = Bytes::copy_from_slice(input.length_prefixed_bytes());
     let entry = Entry::seal(id, kind, payload, previous);
-    let record = encoded(&entry);
+    let record = encode_entry(&entry);
     let mut followed = record.clone();
     followed.extend_from_slice(input.rest());
     assert_eq!(codec::decode_slice(&followed), Ok((entry, record.len())));
@@ -71,7 +71,7 @@ fn check_generated_record(data: &[u8]) {
     }
 }
 
-fn encoded(entry: &Entry) -> Vec<u8> {
+fn encode_entry(entry: &Entry) -> Vec<u8> {
     let mut out = Vec::new();
     codec::encode(entry, &mut out);
     out
@@ -84,7 +84,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
             term: Term(3),
             index: Index(7),
         };
-        encoded(&Entry::seal(
+        encode_entry(&Entry::seal(
             id,
             kind,
             Bytes::from_static(payload),

@@ -10,17 +10,17 @@ use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 use storage::ClusterId;
 use storage::mark::{Mark, SLOT_BYTES, SLOT_STRIDE, SlotError, Slots, decode_slot, encode_slot};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::damage::SECTOR_BYTES;
 use crate::input::Input;
 
-const STRIDE: usize = SLOT_STRIDE as usize;
+const SLOT_STRIDE_BYTES: usize = SLOT_STRIDE as usize;
 
 /// End of the fields in a slot. After them comes a flag, which counts as set if any bit is set, and then zeros.
 const FIELDS_END: usize = 136;
 
 /// Maximum number of flipped bits in a slot. At this length its crc32 detects every change of fewer than six bits.
-const FLIPS_MAX: usize = 3;
+const BIT_FLIPS_MAX: usize = 3;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
@@ -29,9 +29,9 @@ pub fn check(data: &[u8]) {
 }
 
 fn check_raw_bytes(data: &[u8]) {
-    let slot = bounded("decode_slot", 0, || decode_slot(data));
-    let parsed = bounded("Slots::parse", 0, || Slots::parse(data));
-    let second = decode_slot(data.get(STRIDE..).unwrap_or_default());
+    let slot = assert_memory_limit("decode_slot", 0, || decode_slot(data));
+    let parsed = assert_memory_limit("Slots::parse", 0, || Slots::parse(data));
+    let second = decode_slot(data.get(SLOT_STRIDE_BYTES..).unwrap_or_default());
     assert_eq!(parsed, select_slot(slot, second));
     if let Ok((sequence, mark)) = slot {
         let again = encode_slot(sequence, &mark);
@@ -66,10 +66,10 @@ fn select_slot(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark)
 fn check_generated_file(data: &[u8]) {
     let mut input = Input::new(data);
     let sequence = input.number().min(u64::MAX - 1);
-    let marks = [mark_from(&mut input), mark_from(&mut input)];
-    let mut file = vec![0; 2 * STRIDE];
+    let marks = [arbitrary_mark(&mut input), arbitrary_mark(&mut input)];
+    let mut file = vec![0; 2 * SLOT_STRIDE_BYTES];
     // The newer record can be in either slot.
-    let newer = input.below(2);
+    let newer = input.number_below(2);
     let sequences = if newer == 1 {
         [sequence, sequence + 1]
     } else {
@@ -77,12 +77,15 @@ fn check_generated_file(data: &[u8]) {
     };
     for slot in 0..2 {
         let bytes = encode_slot(sequences[slot], &marks[slot]);
-        file[slot * STRIDE..slot * STRIDE + SLOT_BYTES].copy_from_slice(&bytes);
+        file[slot * SLOT_STRIDE_BYTES..slot * SLOT_STRIDE_BYTES + SLOT_BYTES].copy_from_slice(&bytes);
     }
-    expect(&file, newer, marks, [false; 2]);
-    check_bit_flips(&file, newer, marks, input.below(8));
-    let damaged = [damage(&mut input, &mut file, 0), damage(&mut input, &mut file, 1)];
-    expect(&file, newer, marks, damaged);
+    assert_selected_slot(&file, newer, marks, [false; 2]);
+    check_bit_flips(&file, newer, marks, input.number_below(8));
+    let damaged = [
+        corrupt_slot(&mut input, &mut file, 0),
+        corrupt_slot(&mut input, &mut file, 1),
+    ];
+    assert_selected_slot(&file, newer, marks, damaged);
 }
 
 /// Flips one bit of each byte in each slot, a different one in each run.
@@ -91,36 +94,36 @@ fn check_bit_flips(file: &[u8], newer: usize, marks: [Mark; 2], bit: usize) {
     for slot in 0..2 {
         let mut damaged = [false; 2];
         damaged[slot] = true;
-        for byte in slot * STRIDE..slot * STRIDE + SLOT_BYTES {
+        for byte in slot * SLOT_STRIDE_BYTES..slot * SLOT_STRIDE_BYTES + SLOT_BYTES {
             file[byte] ^= 1 << bit;
-            expect(&file, newer, marks, damaged);
+            assert_selected_slot(&file, newer, marks, damaged);
             file[byte] ^= 1 << bit;
         }
     }
 }
 
 /// Damages a slot or the zeros after it. Returns true if the bytes of the slot itself have changed.
-fn damage(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
-    let start = slot * STRIDE;
+fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
+    let start = slot * SLOT_STRIDE_BYTES;
     let before = file[start..start + SLOT_BYTES].to_vec();
     match input.u8() % 4 {
         0 => {}
         1 => {
-            for _ in 0..1 + input.below(FLIPS_MAX) {
-                file[start + input.below(SLOT_BYTES)] ^= 1 << input.below(8);
+            for _ in 0..1 + input.number_below(BIT_FLIPS_MAX) {
+                file[start + input.number_below(SLOT_BYTES)] ^= 1 << input.number_below(8);
             }
         }
         2 => file[start..start + SECTOR_BYTES].fill(0),
         _ => {
-            let beside = start + SLOT_BYTES..start + STRIDE;
-            let byte = beside.start + input.below(beside.len());
+            let beside = start + SLOT_BYTES..start + SLOT_STRIDE_BYTES;
+            let byte = beside.start + input.number_below(beside.len());
             file[byte] = input.u8();
         }
     }
     file[start..start + SLOT_BYTES] != before
 }
 
-fn expect(file: &[u8], newer: usize, marks: [Mark; 2], damaged: [bool; 2]) {
+fn assert_selected_slot(file: &[u8], newer: usize, marks: [Mark; 2], damaged: [bool; 2]) {
     let older = 1 - newer;
     let expected = match (damaged[newer], damaged[older]) {
         (true, true) => None,
@@ -134,7 +137,7 @@ fn expect(file: &[u8], newer: usize, marks: [Mark; 2], damaged: [bool; 2]) {
     assert_eq!(found, expected, "damaged: {damaged:?}, newer: {newer}");
 }
 
-fn mark_from(input: &mut Input<'_>) -> Mark {
+fn arbitrary_mark(input: &mut Input<'_>) -> Mark {
     let some = |number: u64| (number != 0).then_some(number);
     let some_cluster = |id: u128| (id != 0).then_some(ClusterId(id));
     Mark {
@@ -176,7 +179,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
     };
     let slot = encode_slot(9, &mark).to_vec();
     let mut file = slot.clone();
-    file.resize(STRIDE, 0);
+    file.resize(SLOT_STRIDE_BYTES, 0);
     file.extend(encode_slot(
         10,
         &Mark {

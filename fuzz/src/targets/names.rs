@@ -15,15 +15,15 @@ use crate::input::Input;
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     let mut input = Input::new(data);
-    let texts: Vec<String> = (0..4).map(|_| input.text()).collect();
+    let texts: Vec<String> = (0..4).map(|_| input.read_string()).collect();
     let rest = String::from_utf8_lossy(input.rest()).into_owned();
-    names(&texts[0], &texts[1], &texts[2]);
-    others(&texts, &rest);
-    gray(&texts[0], &texts[1], &texts[2]);
-    md5(data, &rest);
+    check_config_key(&texts[0], &texts[1], &texts[2]);
+    check_config_fields(&texts, &rest);
+    check_gray_rule(&texts[0], &texts[1], &texts[2]);
+    check_md5(data, &rest);
 }
 
-fn names(namespace: &str, group: &str, data_id: &str) {
+fn check_config_key(namespace: &str, group: &str, data_id: &str) {
     let passes = validate::namespace_id(namespace).is_ok()
         && validate::group(group).is_ok()
         && validate::data_id(data_id).is_ok()
@@ -54,7 +54,7 @@ fn names(namespace: &str, group: &str, data_id: &str) {
     }
 }
 
-fn others(texts: &[String], rest: &str) {
+fn check_config_fields(texts: &[String], rest: &str) {
     if validate::tag(&texts[0]).is_ok() {
         assert!(texts[0].trim().is_empty() || texts[0].chars().count() <= validate::TAG_MAX);
     }
@@ -83,7 +83,7 @@ fn others(texts: &[String], rest: &str) {
     assert_eq!(ConfigType::from_name(kind.as_str()), kind);
 }
 
-fn gray(kind: &str, expression: &str, client: &str) {
+fn check_gray_rule(kind: &str, expression: &str, client: &str) {
     let rule = match kind.len() % 3 {
         0 => GrayRule::beta(expression),
         1 => GrayRule::tag(expression),
@@ -123,7 +123,7 @@ fn gray(kind: &str, expression: &str, client: &str) {
     }
 }
 
-fn md5(data: &[u8], text: &str) {
+fn check_md5(data: &[u8], text: &str) {
     let md5 = Md5::of(data);
     assert_eq!(Md5::from_hex(md5.hex().as_str()), Some(md5));
     assert_eq!(Md5::from_bytes(md5.as_bytes()), Some(md5));

@@ -10,28 +10,28 @@ use bytes::Bytes;
 use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
+    BUCKET_COUNT, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
     Revision, Stamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
 use engine::discovery::wire::{decode_forward, decode_message, encode_forward, encode_message};
 use engine::discovery::{InstanceOperation, OperationKind, OperationResult};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 
 /// Maximum memory per byte of input: an empty change, twice while its list grows, and the value into which it is
 /// converted.
-const EXPANSION_MAX: usize = 640;
+const MEMORY_PER_INPUT_BYTE_MAX: usize = 640;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     let frame = Bytes::copy_from_slice(data);
-    let bytes_max = EXPANSION_MAX * data.len() + (4 << 10);
-    let message = bounded("a message", bytes_max, || decode_message(frame.clone()));
+    let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * data.len() + (4 << 10);
+    let message = assert_memory_limit("a message", bytes_max, || decode_message(frame.clone()));
     if let Ok(Some(message)) = message {
         assert_eq!(decode_message(encode_message(&message)), Ok(Some(message)));
     }
-    let forward = bounded("a forwarded act", bytes_max, || decode_forward(frame));
+    let forward = assert_memory_limit("a forwarded act", bytes_max, || decode_forward(frame));
     if let Ok(Some(forward)) = forward {
         assert_eq!(decode_forward(encode_forward(&forward)), Ok(Some(forward)));
     }
@@ -40,10 +40,10 @@ pub fn check(data: &[u8]) {
 /// Seed inputs: a frame of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
-    for (number, message) in messages().iter().enumerate() {
+    for (number, message) in sample_messages().iter().enumerate() {
         seeds.push((format!("seed-message-{number}"), encode_message(message).to_vec()));
     }
-    for (number, frame) in forwards().iter().enumerate() {
+    for (number, frame) in forwarded_request_frames().iter().enumerate() {
         seeds.push((
             format!("seed-forward-{number:02}"),
             encode_forward(frame).to_vec(),
@@ -54,7 +54,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 
 const ORIGIN: Origin = Origin { node: 2, boot: 7 };
 
-fn messages() -> Vec<Message> {
+fn sample_messages() -> Vec<Message> {
     let times = LogicalTimes {
         lists: Stamp(1_790_000_060_000),
         records: Stamp(1_790_000_000_000),
@@ -77,7 +77,7 @@ fn messages() -> Vec<Message> {
             origin: ORIGIN,
             from: Revision(1),
             through: Revision(4),
-            deltas: deltas(),
+            deltas: sample_deltas(),
         })),
         Message::Known {
             origin: ORIGIN,
@@ -94,27 +94,27 @@ fn messages() -> Vec<Message> {
         Message::AskVerify,
         Message::Ask {
             origin: ORIGIN,
-            buckets: vec![0, 7, BUCKETS - 1],
+            buckets: vec![0, 7, BUCKET_COUNT - 1],
             after: None,
         },
         Message::Ask {
             origin: ORIGIN,
             buckets: vec![7],
-            after: deltas().pop().map(|delta| delta.key),
+            after: sample_deltas().pop().map(|delta| delta.key),
         },
         Message::Bucket(BucketPage {
             origin: ORIGIN,
             bucket: 7,
             through: Revision(4),
-            after: deltas().pop().map(|delta| delta.key),
+            after: sample_deltas().pop().map(|delta| delta.key),
             more: true,
-            deltas: deltas(),
+            deltas: sample_deltas(),
         }),
     ]
 }
 
 /// A change of each kind, for two services.
-fn deltas() -> Vec<Delta> {
+fn sample_deltas() -> Vec<Delta> {
     let live = Body::Live {
         instance: instance(),
         healthy: true,
@@ -157,7 +157,7 @@ fn instance() -> Arc<Instance> {
     })
 }
 
-fn forwards() -> Vec<Frame> {
+fn forwarded_request_frames() -> Vec<Frame> {
     let full = instance();
     let operations = [
         OperationKind::Register {
@@ -190,7 +190,7 @@ fn forwards() -> Vec<Frame> {
             },
         })
     });
-    let mut records = deltas().into_iter();
+    let mut records = sample_deltas().into_iter();
     let replies = done.map(|done| {
         let record = records.next().map(|delta| (ORIGIN, delta));
         Frame::Reply(Reply {

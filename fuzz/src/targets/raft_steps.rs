@@ -14,19 +14,20 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use raft::{
-    AppendReply, Body, Boot, Change, Checksum, Config, Configuration, Entry, EntryId, EntryKind, HardState,
-    Identity, Index, Input as Step, Load, LoadTarget, Loaded, LogBase, Message, NodeId, Persist, Proposal,
-    ProposalId, Raft, ReadId, Recovered, SnapshotMeta, SnapshotWork, Space, Status, Term, Token,
+    AppendReply, Body, Boot, Change, Checksum, Config, Configuration, DiskSpaceLevel, Entry, EntryId,
+    EntryKind, HardState, Identity, Index, Input as Step, Load, LoadResult, LoadTarget, LogBase, Message,
+    NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Status,
+    Term, Token,
 };
 
 use crate::input::Input;
-use crate::messages::{ReceiverState, configuration, incarnation, member, membership, message};
+use crate::messages::{ReceiverState, arbitrary_message, configuration, incarnation, member, membership};
 use crate::mutate::SplitMix64;
 
 /// Number of inputs in a run.
 const STEPS_MAX: usize = 600;
 
-const ME: NodeId = NodeId(1);
+const OWN_ID: NodeId = NodeId(1);
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
@@ -36,7 +37,7 @@ pub fn check(data: &[u8]) {
         if input.is_empty() {
             break;
         }
-        node.act(&mut input);
+        node.perform_arbitrary_action(&mut input);
         // Sometimes several inputs are processed before the effects are taken.
         if !input.one_in(6) {
             node.process_effects();
@@ -61,8 +62,8 @@ struct Disk {
 }
 
 impl Disk {
-    fn last(&self) -> Index {
-        Index(self.log.last())
+    fn last_index(&self) -> Index {
+        Index(self.log.last_index())
     }
 
     /// Performs a write. The fields are applied in the order that the contract of [`Persist`] requires.
@@ -86,7 +87,7 @@ impl Disk {
         }
         if let Some(from) = persist.truncate_from {
             assert!(
-                from > self.log.base.id.index && from <= self.last(),
+                from > self.log.base.id.index && from <= self.last_index(),
                 "a truncation beside the log"
             );
             self.log
@@ -95,11 +96,14 @@ impl Disk {
         }
         for entry in &persist.entries {
             assert!(
-                entry.id.index == self.last().next(),
+                entry.id.index == self.last_index().next(),
                 "a gap before {}",
                 entry.id.index
             );
-            let last = self.log.point(self.log.last()).expect("the end of the log");
+            let last = self
+                .log
+                .log_position_at(self.log.last_index())
+                .expect("the end of the log");
             assert!(
                 entry.previous == last.checksum,
                 "entry {} hangs on another chain",
@@ -120,7 +124,7 @@ impl Disk {
             .filter(|base| base.id.index > self.log.base.id.index)
         {
             assert!(
-                self.log.point(base.id.index.0) == Some(base),
+                self.log.log_position_at(base.id.index.0) == Some(base),
                 "a cut beside the log"
             );
             if let Some((_, configuration)) = self
@@ -150,7 +154,7 @@ impl Disk {
         let Some((from, first)) = persist.truncate_from.zip(persist.entries.first()) else {
             return false;
         };
-        let before = self.log.point(from.prev().0);
+        let before = self.log.log_position_at(from.prev().0);
         persist.reset_to.is_none() && before.is_none_or(|before| before.checksum != first.previous)
     }
 
@@ -174,16 +178,19 @@ impl Disk {
     }
 
     /// The data recovered at startup. An interrupted snapshot install has been completed by `storage`.
-    fn recovered(&self, applied: Index) -> Recovered {
+    fn recovered_state(&self, applied: Index) -> RecoveredState {
         let base = self.log.base;
-        let last = self.log.point(self.log.last()).expect("the end of the log");
+        let last = self
+            .log
+            .log_position_at(self.log.last_index())
+            .expect("the end of the log");
         let mut terms: Vec<(Index, Term)> = Vec::new();
         for entry in &self.log.log {
             if terms.last().is_none_or(|run| run.1 != entry.id.term) {
                 terms.push((entry.id.index, entry.id.term));
             }
         }
-        Recovered {
+        RecoveredState {
             hard_state: self.hard,
             base,
             terms,
@@ -232,10 +239,10 @@ impl Node {
     fn new(input: &mut Input<'_>) -> Node {
         let choice = input.u8();
         let config = config(input);
-        let disk = disk(choice);
+        let disk = initial_disk(choice);
         let applied = disk.log.base.id.index;
         let seed = u64::from(input.u8());
-        let raft = start(config, 1, disk.recovered(applied), seed);
+        let raft = start_raft(config, 1, disk.recovered_state(applied), seed);
         let status = raft.status();
         Node {
             raft,
@@ -258,43 +265,48 @@ impl Node {
         }
     }
 
-    fn act(&mut self, input: &mut Input<'_>) {
+    fn perform_arbitrary_action(&mut self, input: &mut Input<'_>) {
         match input.u8() % 32 {
-            0..=2 => (0..=input.below(8)).for_each(|_| self.raft.step(Step::Tick)),
+            0..=2 => (0..=input.number_below(8)).for_each(|_| self.raft.step(Step::Tick)),
             3..=14 => {
-                let message = message(input, &self.receiver_state());
+                let message = arbitrary_message(input, &self.receiver_state());
                 self.raft.step(Step::Message(message));
             }
             15 | 16 => self.propose(input),
-            17 => self.change(input),
+            17 => self.change_membership(input),
             18 => self.read(input),
             19 => {
                 let (id, to) = (
-                    ProposalId(self.id()),
-                    input.flag().then(|| NodeId(u64::from(input.u8() % 5))),
+                    ProposalId(self.next_request_id()),
+                    input.read_bool().then(|| NodeId(u64::from(input.u8() % 5))),
                 );
                 self.raft.step(Step::Transfer { id, to });
             }
-            20..=23 => self.confirm(1 + input.below(3)),
+            20..=23 => self.confirm_writes(1 + input.number_below(3)),
             24 => self.apply(input),
             25 => {
                 let index = self.applied.0.saturating_sub(u64::from(input.u8() % 4));
                 self.raft.step(Step::Compact(Index(index)));
             }
-            26 | 27 => self.load(input),
-            28 => self.snapshot(input),
+            26 | 27 => self.complete_disk_read(input),
+            28 => self.complete_snapshot_work(input),
             29 => self
                 .raft
                 .step(Step::Unreachable(NodeId(u64::from(input.u8() % 5)))),
             30 => {
-                let space = [Space::Ample, Space::Ample, Space::Low, Space::Critical][input.below(4)];
+                let space = [
+                    DiskSpaceLevel::Ample,
+                    DiskSpaceLevel::Ample,
+                    DiskSpaceLevel::Low,
+                    DiskSpaceLevel::Critical,
+                ][input.number_below(4)];
                 self.raft.step(Step::Space(space));
             }
             _ if input.one_in(4) => {
                 self.process_effects();
-                self.restart(input.below(4));
+                self.restart(input.number_below(4));
             }
-            _ => self.confirm(usize::MAX),
+            _ => self.confirm_writes(usize::MAX),
         }
     }
 
@@ -306,38 +318,40 @@ impl Node {
         }
     }
 
-    fn id(&mut self) -> u64 {
+    fn next_request_id(&mut self) -> u64 {
         self.next_id += 1;
         self.next_id
     }
 
     fn propose(&mut self, input: &mut Input<'_>) {
-        let proposals = (0..input.below(3)).map(|_| Proposal {
-            id: ProposalId(self.id()),
-            payload: Bytes::copy_from_slice(input.short_bytes()),
-            essential: input.flag(),
+        let proposals = (0..input.number_below(3)).map(|_| Proposal {
+            id: ProposalId(self.next_request_id()),
+            payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
+            essential: input.read_bool(),
         });
         let proposals = proposals.collect();
         self.raft.step(Step::Propose(proposals));
     }
 
-    fn change(&mut self, input: &mut Input<'_>) {
+    fn change_membership(&mut self, input: &mut Input<'_>) {
         let id = 1 + u64::from(input.u8() % 4);
         let mut member = member(id);
         if input.one_in(8) {
-            member.address = input.text();
+            member.address = input.read_string();
         }
         let change = match input.u8() % 3 {
             0 => Change::Add(member),
             1 => Change::Remove(NodeId(id)),
             _ => Change::Readdress(member),
         };
-        let id = ProposalId(self.id());
+        let id = ProposalId(self.next_request_id());
         self.raft.step(Step::Change { id, change });
     }
 
     fn read(&mut self, input: &mut Input<'_>) {
-        let ids: Vec<ReadId> = (0..input.below(4)).map(|_| ReadId(self.id())).collect();
+        let ids: Vec<ReadId> = (0..input.number_below(4))
+            .map(|_| ReadId(self.next_request_id()))
+            .collect();
         self.readers.extend(&ids);
         self.raft.step(Step::ReadIndex(ids));
     }
@@ -352,19 +366,19 @@ impl Node {
     }
 
     /// Completes a disk read: correctly, with `Loaded::Gone`, or with entries that are not from the log.
-    fn load(&mut self, input: &mut Input<'_>) {
+    fn complete_disk_read(&mut self, input: &mut Input<'_>) {
         if self.loads.is_empty() {
             return;
         }
-        let place = input.below(self.loads.len().min(200));
+        let place = input.number_below(self.loads.len().min(200));
         let Some(load) = self.loads.remove(place) else {
             return;
         };
         let result = match (load.what, input.u8()) {
-            (_, 0xf8..) => Loaded::Gone,
+            (_, 0xf8..) => LoadResult::Gone,
             (LoadTarget::Entries { range, bytes_max }, odd) => {
                 let first = range.start.0.saturating_sub(u64::from(odd == 0xf7));
-                self.entries(first, range.end.0, bytes_max, odd == 0xf6)
+                self.load_entries(first, range.end.0, bytes_max, odd == 0xf6)
             }
             (
                 LoadTarget::Chunk {
@@ -377,19 +391,19 @@ impl Node {
                 let is_there = self.disk.snapshot.as_ref() == Some(&meta);
                 let end = meta.size_bytes.min(offset.saturating_add(bytes_max as u64));
                 if is_there {
-                    Loaded::Chunk((offset..end).map(|byte| byte as u8).collect())
+                    LoadResult::Chunk((offset..end).map(|byte| byte as u8).collect())
                 } else {
-                    Loaded::Gone
+                    LoadResult::Gone
                 }
             }
         };
         self.raft.step(Step::Loaded { id: load.id, result });
     }
 
-    fn entries(&self, first: u64, end: u64, bytes_max: usize, spoil: bool) -> Loaded {
+    fn load_entries(&self, first: u64, end: u64, bytes_max: usize, spoil: bool) -> LoadResult {
         let log = &self.disk.log;
         let Some(start) = first.checked_sub(log.base.id.index.0 + 1) else {
-            return Loaded::Gone;
+            return LoadResult::Gone;
         };
         let mut bytes = 0;
         let count = end.saturating_sub(first) as usize;
@@ -405,13 +419,13 @@ impl Node {
             entry.payload = Bytes::from_static(b"not what was written");
         }
         if entries.is_empty() {
-            Loaded::Gone
+            LoadResult::Gone
         } else {
-            Loaded::Entries(entries)
+            LoadResult::Entries(entries)
         }
     }
 
-    fn snapshot(&mut self, input: &mut Input<'_>) {
+    fn complete_snapshot_work(&mut self, input: &mut Input<'_>) {
         if let Some(meta) = self.installing.take() {
             (self.applied, self.given) = (meta.last.index, meta.last.index);
             self.raft.step(Step::Installed(meta));
@@ -420,7 +434,7 @@ impl Node {
         let Some(at_least) = self.making.take() else {
             return;
         };
-        let point = self.disk.log.point(self.applied.0);
+        let point = self.disk.log.log_position_at(self.applied.0);
         let known = self.raft.configuration_at(self.applied).cloned();
         let meta = match (point, known) {
             (Some(point), Some(configuration)) if self.applied >= at_least && !input.one_in(4) => {
@@ -442,7 +456,7 @@ impl Node {
     }
 
     /// Makes the next writes durable, and sends their messages.
-    fn confirm(&mut self, count: usize) {
+    fn confirm_writes(&mut self, count: usize) {
         let mut confirmed = None;
         for _ in 0..count {
             let Some(persist) = self.queue.pop_front() else {
@@ -451,7 +465,7 @@ impl Node {
             self.disk.write(&persist, Boot(self.boot));
             let is_cut = persist.truncate_from.is_some() || persist.reset_to.is_some();
             for (to, message) in &persist.then_send {
-                self.expect_durable(*to, message, is_cut);
+                self.assert_durable_before_send(*to, message, is_cut);
             }
             confirmed = Some(persist.token);
         }
@@ -476,8 +490,8 @@ impl Node {
         self.readers.clear();
         self.making = None;
         self.token = Token(0);
-        let recovered = self.disk.recovered(self.applied);
-        self.raft = start(self.config, self.boot, recovered, self.seed);
+        let recovered = self.disk.recovered_state(self.applied);
+        self.raft = start_raft(self.config, self.boot, recovered, self.seed);
         self.status = self.raft.status();
     }
 
@@ -495,7 +509,7 @@ impl Node {
             return;
         }
         for (to, message) in &effects.send {
-            self.expect_durable(*to, message, false);
+            self.assert_durable_before_send(*to, message, false);
         }
         for entry in effects.apply {
             assert!(
@@ -505,7 +519,7 @@ impl Node {
                 self.given
             );
             let at = entry.id.index.0;
-            let found = self.disk.log.point(at).map(|point| point.id);
+            let found = self.disk.log.log_position_at(at).map(|point| point.id);
             assert!(
                 found == Some(entry.id),
                 "applies {at}, the disk has {found:?} there"
@@ -546,10 +560,10 @@ impl Node {
                 self.installing = Some(meta);
             }
         }
-        self.expect_order();
+        self.assert_indices_monotonic();
     }
 
-    fn expect_order(&mut self) {
+    fn assert_indices_monotonic(&mut self) {
         let (before, now) = (&self.status, self.raft.status());
         assert!(now.term >= before.term, "the term falls");
         assert!(now.committed >= before.committed, "the commit index falls");
@@ -557,30 +571,30 @@ impl Node {
         assert!(now.applied <= now.committed && now.committed <= now.last);
         assert!(now.durable <= now.last && now.base <= now.last);
         assert!(
-            now.durable <= self.disk.last(),
+            now.durable <= self.disk.last_index(),
             "durable {} of {}",
             now.durable,
-            self.disk.last()
+            self.disk.last_index()
         );
         assert!(
-            now.last == self.page.last(),
+            now.last == self.page.last_index(),
             "the log ends at {}, it was given {}",
             now.last,
-            self.page.last()
+            self.page.last_index()
         );
         self.status = now;
     }
 
     /// Checks that everything a message reports is on disk when it is sent. `is_cut` means that the same write has
     /// truncated the log, so an acknowledgement may refer to an entry that the leader has since replaced.
-    fn expect_durable(&mut self, to: NodeId, message: &Message, is_cut: bool) {
-        assert!(to != ME, "a message to itself");
-        assert!(message.sender.id == ME && message.sender.boot == Boot(self.boot));
+    fn assert_durable_before_send(&mut self, to: NodeId, message: &Message, is_cut: bool) {
+        assert!(to != OWN_ID, "a message to itself");
+        assert!(message.sender.id == OWN_ID && message.sender.boot == Boot(self.boot));
         let hard = self.disk.hard;
-        let reaches = |index: Index| is_cut || index <= self.disk.last();
+        let reaches = |index: Index| is_cut || index <= self.disk.last_index();
         match &message.body {
-            Body::Vote(request) => self.expect_vote(request.term, ME),
-            Body::VoteReply(reply) if reply.granted => self.expect_vote(reply.term, to),
+            Body::Vote(request) => self.assert_single_vote_per_term(request.term, OWN_ID),
+            Body::VoteReply(reply) if reply.granted => self.assert_single_vote_per_term(reply.term, to),
             Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_) => {
                 assert!(
                     hard.term >= message.term,
@@ -597,7 +611,7 @@ impl Node {
                 assert!(
                     reaches(*matched),
                     "acknowledges {matched} of {}",
-                    self.disk.last()
+                    self.disk.last_index()
                 );
             }
             Body::HeartbeatReply(reply) => assert!(reaches(reply.durable)),
@@ -606,7 +620,7 @@ impl Node {
         }
     }
 
-    fn expect_vote(&mut self, term: Term, vote: NodeId) {
+    fn assert_single_vote_per_term(&mut self, term: Term, vote: NodeId) {
         let hard = self.disk.hard;
         assert!(hard.term >= term, "votes in term {term}, promised {}", hard.term);
         assert!(
@@ -618,9 +632,9 @@ impl Node {
     }
 }
 
-fn start(config: Config, boot: u64, recovered: Recovered, seed: u64) -> Raft {
+fn start_raft(config: Config, boot: u64, recovered: RecoveredState, seed: u64) -> Raft {
     let identity = Identity {
-        id: ME,
+        id: OWN_ID,
         incarnation: incarnation(1),
         boot: Boot(boot),
     };
@@ -649,7 +663,7 @@ fn config(input: &mut Input<'_>) -> Config {
 
 /// Initial states: a bootstrap node, a member of a three-node cluster, a joint membership, and a node without any data;
 /// healthy or suspect, with a log that starts at the beginning or later.
-fn disk(choice: u8) -> Disk {
+fn initial_disk(choice: u8) -> Disk {
     let mut disk = Disk {
         suspicion: (choice & 0x30 == 0x30).then_some(Boot(1)),
         ..Disk::default()
@@ -682,7 +696,7 @@ fn disk(choice: u8) -> Disk {
             Checksum(0),
         )];
     }
-    let last = disk.log.point(disk.log.last()).expect("the end");
+    let last = disk.log.log_position_at(disk.log.last_index()).expect("the end");
     disk.hard = HardState {
         term: last.id.term,
         vote: None,
@@ -695,7 +709,7 @@ fn disk(choice: u8) -> Disk {
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let run = |n: u8| {
         let mut dice = SplitMix64::new(u64::from(n));
-        let length = 300 + dice.below(900);
+        let length = 300 + dice.next_below(900);
         let mut bytes = dice.bytes(length);
         bytes[0] = n;
         (format!("seed-{n:02}"), bytes)

@@ -8,7 +8,7 @@
 
 use storage::journal::{Item, Scan, scan, scan_items};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
 use crate::input::Input;
 
@@ -27,7 +27,7 @@ pub fn check(data: &[u8]) {
 // --- any bytes ------------------------------------------------------------------------------------
 
 fn check_raw_bytes(data: &[u8]) {
-    let found = bounded("scan", 0, || scan(data));
+    let found = assert_memory_limit("scan", 0, || scan(data));
     let (again, operations) = scan_all(data);
     assert_eq!(found, again);
     assert_eq!(
@@ -60,11 +60,11 @@ fn check_raw_bytes(data: &[u8]) {
 
 fn scan_all(bytes: &[u8]) -> (Scan, Vec<Operation>) {
     let mut operations = Vec::new();
-    let found = scan_items(bytes, &mut |item| operations.push(owned(&item)));
+    let found = scan_items(bytes, &mut |item| operations.push(to_operation(&item)));
     (found, operations)
 }
 
-fn owned(item: &Item<'_>) -> Operation {
+fn to_operation(item: &Item<'_>) -> Operation {
     (
         item.keyspace,
         item.key.to_vec(),
@@ -148,12 +148,12 @@ fn check_generated_journal(data: &[u8]) {
     assert_eq!(whole.1, journal.operations);
     assert!(whole.0.bad.is_none());
     let mut bytes = journal.bytes.clone();
-    for _ in 0..1 + input.below(3) {
+    for _ in 0..1 + input.number_below(3) {
         if let Some(damage) = Damage::choose(&mut input, journal.bytes.len()) {
             damage.apply(&mut bytes);
         }
     }
-    journal.expect_prefix(&bytes);
+    journal.assert_scan_returns_prefix(&bytes);
 }
 
 impl Journal {
@@ -164,11 +164,13 @@ impl Journal {
             operations: Vec::new(),
         };
         let mut sequence = u64::from(input.u32());
-        for _ in 0..1 + input.below(BATCHES_MAX) {
+        for _ in 0..1 + input.number_below(BATCHES_MAX) {
             sequence += 1 + u64::from(input.u8());
-            let operations: Vec<Operation> = (0..1 + input.below(4)).map(|_| operation(input)).collect();
+            let operations: Vec<Operation> = (0..1 + input.number_below(4))
+                .map(|_| arbitrary_operation(input))
+                .collect();
             let start = journal.bytes.len();
-            journal.bytes.extend(batch(sequence, &operations));
+            journal.bytes.extend(encode_batch(sequence, &operations));
             journal.operations.extend(operations);
             let end = (journal.bytes.len(), journal.operations.len());
             journal.batches.push((start, end.0, end.1));
@@ -176,7 +178,7 @@ impl Journal {
         journal
     }
 
-    fn expect_prefix(&self, bytes: &[u8]) {
+    fn assert_scan_returns_prefix(&self, bytes: &[u8]) {
         let (found, operations) = scan_all(bytes);
         assert!(
             self.operations.starts_with(&operations),
@@ -195,10 +197,10 @@ impl Journal {
             .iter()
             .filter(|batch| is_intact(batch));
         let behind = behind.count() as u64;
-        let told = found.bad.as_ref().map_or(0, |bad| bad.batches_after);
+        let reported = found.bad.as_ref().map_or(0, |bad| bad.batches_after);
         if behind > 0 {
             assert!(
-                told > 0,
+                reported > 0,
                 "{behind} intact batches lie behind the damage: {found:?}"
             );
         }
@@ -209,20 +211,20 @@ impl Journal {
     }
 }
 
-fn operation(input: &mut Input<'_>) -> Operation {
+fn arbitrary_operation(input: &mut Input<'_>) -> Operation {
     let keyspace = u64::from(input.u8() % 3);
     let removed = input.one_in(8);
-    let key_length = input.below(12);
+    let key_length = input.number_below(12);
     let key = input.bytes(key_length).to_vec();
     let value = if removed {
         Vec::new()
     } else {
-        input.short_bytes().to_vec()
+        input.length_prefixed_bytes().to_vec()
     };
     (keyspace, key, value, removed)
 }
 
-fn batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
+fn encode_batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
     let mut out = vec![1];
     out.extend((operations.len() as u32).to_le_bytes());
     out.extend(sequence.to_le_bytes());
@@ -246,11 +248,11 @@ fn batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
 /// the search.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let put = |key: &[u8], value: &[u8]| (1, key.to_vec(), value.to_vec(), false);
-    let mut journal = batch(5, &[put(b"a", b"one"), put(b"b", b"two")]);
+    let mut journal = encode_batch(5, &[put(b"a", b"one"), put(b"b", b"two")]);
     let second = journal.len();
-    journal.extend(batch(7, &[(2, b"a".to_vec(), Vec::new(), true)]));
+    journal.extend(encode_batch(7, &[(2, b"a".to_vec(), Vec::new(), true)]));
     let third = journal.len();
-    journal.extend(batch(8, &[put(b"c", &[7; 100])]));
+    journal.extend(encode_batch(8, &[put(b"c", &[7; 100])]));
     let damaged = |byte: usize, bit: u8| {
         let mut bytes = journal.clone();
         bytes[byte] ^= bit;

@@ -17,7 +17,7 @@ pub fn check(data: &[u8]) {
         (Ok(found), Ok(again)) => {
             assert_eq!(found.printed, again.printed);
             assert_eq!(found.warnings, again.warnings);
-            expect_no_secret(&String::from_utf8_lossy(data), &found);
+            assert_no_secret_printed(&String::from_utf8_lossy(data), &found);
         }
         (Err(found), Err(again)) => {
             let sentence = found.to_string();
@@ -34,7 +34,7 @@ fn read_file(data: &[u8]) -> Result<Loaded, Mistakes> {
 }
 
 /// If the cluster token occurs only once in the file, as a plain value, the printed settings must not contain it.
-fn expect_no_secret(text: &str, found: &Loaded) {
+fn assert_no_secret_printed(text: &str, found: &Loaded) {
     let mut lines = text
         .lines()
         .filter_map(|line| line.strip_prefix("RNACOS_CLUSTER_TOKEN="));

@@ -4,20 +4,20 @@
 //!   memory usage stays near the total size limit.
 //! * A stored skill round-trips with the same files, and packing it again gives the same bytes.
 
-use domain::ai::skill::{self, FILES_MAX, File, Files, MAIN, Skill, UNPACKED_MAX};
+use domain::ai::skill::{self, FILES_MAX, File, Files, SKILL_MD_FILE_NAME, Skill, UNPACKED_BYTES_MAX};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
 use crate::input::Input;
 
 /// Memory allowed in addition to the input: all files, and a vector that grows by doubling.
-const UNPACKING_BYTES: usize = 3 * UNPACKED_MAX;
+const UNPACKING_BYTES: usize = 3 * UNPACKED_BYTES_MAX;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     unpack(data);
     let mut input = Input::new(data);
-    let files = files(&mut input);
+    let files = arbitrary_skill_files(&mut input);
     let mut packed = skill::pack_files(&files, "tidy/").expect("a few small files");
     if let Some(found) = unpack(&packed).and_then(|files| Skill::from_files(files).ok()) {
         let stored = found.pack().expect("a few small files");
@@ -32,12 +32,12 @@ pub fn check(data: &[u8]) {
 }
 
 fn unpack(packed: &[u8]) -> Option<Files> {
-    let unpacked = bounded("a skill", 8 * packed.len() + UNPACKING_BYTES, || {
+    let unpacked = assert_memory_limit("a skill", 8 * packed.len() + UNPACKING_BYTES, || {
         skill::unpack(packed)
     });
     let files = unpacked.ok()?;
     assert!(files.len() <= FILES_MAX);
-    assert!(files.values().map(|file| file.content.len()).sum::<usize>() <= UNPACKED_MAX);
+    assert!(files.values().map(|file| file.content.len()).sum::<usize>() <= UNPACKED_BYTES_MAX);
     for path in files.keys() {
         let is_name = |part: &str| !matches!(part, "" | "." | "..") && !part.contains(['\\', ':', '\0']);
         assert!(path.split('/').all(is_name), "{path:?}");
@@ -46,19 +46,25 @@ fn unpack(packed: &[u8]) -> Option<Files> {
 }
 
 /// Generates a skill with typical front matter, and other files.
-fn files(input: &mut Input<'_>) -> Files {
+fn arbitrary_skill_files(input: &mut Input<'_>) -> Files {
     let mut files = Files::new();
-    let head = input.text();
-    let main = format!("---\nname: tidy\ndescription: {head}\n---\n{}", input.text());
-    files.insert(MAIN.to_owned(), File::plain(main));
-    for _ in 0..input.below(4) {
-        files.insert(input.text(), File::plain(input.short_bytes()));
+    let head = input.read_string();
+    let main = format!(
+        "---\nname: tidy\ndescription: {head}\n---\n{}",
+        input.read_string()
+    );
+    files.insert(SKILL_MD_FILE_NAME.to_owned(), File::non_executable(main));
+    for _ in 0..input.number_below(4) {
+        files.insert(
+            input.read_string(),
+            File::non_executable(input.length_prefixed_bytes()),
+        );
     }
     files
 }
 
 /// A minimal zip writer, without compression.
-fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
+fn build_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let (mut out, mut index) = (Vec::new(), Vec::new());
     for (path, content) in files {
         let size = (content.len() as u32).to_le_bytes();
@@ -99,12 +105,12 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         "tidy/SKILL.md",
         &b"---\nname: tidy\ndescription: Tidies\n---\nSort files.\n"[..],
     );
-    let whole = zip(&[main, ("tidy/scripts/run.sh", b"ls\n")]);
+    let whole = build_zip(&[main, ("tidy/scripts/run.sh", b"ls\n")]);
     let seeds = [
         ("seed-cut", whole[..whole.len() - 10].to_vec()),
         ("seed-whole", whole),
-        ("seed-out", zip(&[main, ("tidy/../../x", b"x")])),
-        ("seed-absolute", zip(&[main, ("/etc/x", b"x")])),
+        ("seed-out", build_zip(&[main, ("tidy/../../x", b"x")])),
+        ("seed-absolute", build_zip(&[main, ("/etc/x", b"x")])),
         (
             "seed-written",
             b"\x05Tidy:\x04Sort\x02\x08a/run.sh\x02ls".to_vec(),

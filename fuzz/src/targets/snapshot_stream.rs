@@ -8,7 +8,7 @@
 use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member, NodeId, Term};
 use storage::snapshot::SnapshotStream;
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
 use crate::input::Input;
 
@@ -18,7 +18,7 @@ const OVERHEAD_BYTES: usize = 16 << 10;
 pub(super) type Row = (Vec<u8>, Vec<u8>);
 
 /// Result of reading a stream: its header, the rows before the first error, and whether it ended without an error.
-struct Read {
+struct SnapshotReadResult {
     head: Option<(LogBase, Configuration)>,
     rows: Vec<Row>,
     is_whole: bool,
@@ -26,13 +26,15 @@ struct Read {
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
-    let found = bounded("a snapshot", 8 * data.len() + OVERHEAD_BYTES, || read(data));
+    let found = assert_memory_limit("a snapshot", 8 * data.len() + OVERHEAD_BYTES, || {
+        read_snapshot(data)
+    });
     assert!(found.rows.is_sorted_by(|a, b| a.0 < b.0), "rows out of order");
     check_generated_file(data);
 }
 
-fn read(data: &[u8]) -> Read {
-    let mut found = Read {
+fn read_snapshot(data: &[u8]) -> SnapshotReadResult {
+    let mut found = SnapshotReadResult {
         head: None,
         rows: Vec::new(),
         is_whole: false,
@@ -40,7 +42,7 @@ fn read(data: &[u8]) -> Read {
     let Ok(mut stream) = SnapshotStream::new(data, data.len() as u64) else {
         return found;
     };
-    found.head = Some((stream.point(), stream.configuration().clone()));
+    found.head = Some((stream.log_position(), stream.configuration().clone()));
     for row in stream.by_ref() {
         match row {
             Ok((key, value)) => found.rows.push((key.to_vec(), value.to_vec())),
@@ -63,15 +65,15 @@ fn check_generated_file(data: &[u8]) {
         },
         checksum: Checksum(input.u32()),
     };
-    let configuration = membership(1 + input.below(3) as u64);
-    let rows = rows(&mut input);
-    let file = write(point, &configuration, &rows, 1 + input.below(200));
-    let whole = read(&file);
+    let configuration = membership(1 + input.number_below(3) as u64);
+    let rows = arbitrary_rows(&mut input);
+    let file = encode_snapshot(point, &configuration, &rows, 1 + input.number_below(200));
+    let whole = read_snapshot(&file);
     assert!(whole.is_whole);
     assert_eq!(whole.head, Some((point, configuration.clone())));
     assert_eq!(whole.rows, rows);
     let mut damaged = file.clone();
-    for _ in 0..1 + input.below(3) {
+    for _ in 0..1 + input.number_below(3) {
         if let Some(damage) = Damage::choose(&mut input, file.len()) {
             damage.apply(&mut damaged);
         }
@@ -82,7 +84,7 @@ fn check_generated_file(data: &[u8]) {
     if damaged == file {
         return;
     }
-    let found = read(&damaged);
+    let found = read_snapshot(&damaged);
     assert!(!found.is_whole, "damage that is not told");
     assert!(rows.starts_with(&found.rows), "a row that was not written");
     if let Some(head) = found.head {
@@ -90,16 +92,16 @@ fn check_generated_file(data: &[u8]) {
     }
 }
 
-pub(super) fn rows(input: &mut Input<'_>) -> Vec<Row> {
+pub(super) fn arbitrary_rows(input: &mut Input<'_>) -> Vec<Row> {
     let mut key = vec![1, 0];
     let mut rows = Vec::new();
-    for _ in 0..input.below(20) {
+    for _ in 0..input.number_below(20) {
         // Keys must ascend strictly.
         match key.last_mut() {
             Some(last) if *last < 0xff => *last += 1,
             _ => key.push(0),
         }
-        rows.push((key.clone(), input.short_bytes().to_vec()));
+        rows.push((key.clone(), input.length_prefixed_bytes().to_vec()));
     }
     rows
 }
@@ -118,7 +120,7 @@ pub(super) fn membership(voters: u64) -> Configuration {
 }
 
 /// A minimal writer for the format in docs/internals/storage-format.md.
-pub(super) fn write(
+pub(super) fn encode_snapshot(
     point: LogBase,
     configuration: &Configuration,
     rows: &[Row],
@@ -142,7 +144,7 @@ pub(super) fn write(
         block.extend(value);
         if block.len() >= block_bytes || n + 1 == rows.len() {
             let length = (block.len() as u32).to_le_bytes();
-            chain = crc_of(&[&chain.to_le_bytes(), &length, &block]);
+            chain = compute_crc(&[&chain.to_le_bytes(), &length, &block]);
             out.extend(length);
             out.extend(chain.to_le_bytes());
             out.append(&mut block);
@@ -152,11 +154,11 @@ pub(super) fn write(
     out.extend(0u32.to_le_bytes());
     out.extend(count);
     out.extend(b"rnacosND");
-    out.extend(crc_of(&[&chain.to_le_bytes(), &count]).to_le_bytes());
+    out.extend(compute_crc(&[&chain.to_le_bytes(), &count]).to_le_bytes());
     out
 }
 
-fn crc_of(parts: &[&[u8]]) -> u32 {
+fn compute_crc(parts: &[&[u8]]) -> u32 {
     crc32fast::hash(&parts.concat())
 }
 
@@ -170,24 +172,27 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         checksum: Checksum(0xabcd),
     };
     let rows: Vec<Row> = (0..5).map(|n| (vec![1, n], vec![n; 30])).collect();
-    let one = write(point, &membership(1), &rows, 1 << 10);
-    let many = write(point, &membership(3), &rows, 1);
+    let one = encode_snapshot(point, &membership(1), &rows, 1 << 10);
+    let many = encode_snapshot(point, &membership(3), &rows, 1);
     let mut flipped = many.clone();
     flipped[many.len() / 2] ^= 4;
     let mut backwards = rows.clone();
     backwards.swap(1, 3);
-    let mut huge = write(point, &membership(1), &[], 1);
+    let mut huge = encode_snapshot(point, &membership(1), &[], 1);
     let trailer = huge.len() - 24;
     huge[trailer..trailer + 4].copy_from_slice(&(60u32 << 20).to_le_bytes());
     let seeds = [
-        ("seed-empty-tables", write(point, &membership(1), &[], 1)),
+        (
+            "seed-empty-tables",
+            encode_snapshot(point, &membership(1), &[], 1),
+        ),
         ("seed-cut", one[..one.len() - 10].to_vec()),
         ("seed-one-block", one),
         ("seed-many-blocks", many),
         ("seed-flipped", flipped),
         (
             "seed-backwards",
-            write(point, &membership(1), &backwards, 1 << 10),
+            encode_snapshot(point, &membership(1), &backwards, 1 << 10),
         ),
         ("seed-huge-block", huge),
         ("seed-written", (0..250).collect()),
@@ -204,14 +209,16 @@ mod tests {
     #[test]
     fn reference_writer_matches_storage() {
         let dir = tempfile::tempdir().expect("a folder");
-        let mut folder = storage::DataDir::open(dir.path()).expect("a folder");
+        let mut directory = storage::DataDir::open(dir.path()).expect("a folder");
         let configuration = membership(1);
         let (cluster, incarnation) = (storage::ClusterId(1), Incarnation(71));
-        folder
-            .begin(NodeId(1), incarnation, Some(cluster))
+        directory
+            .begin_init(NodeId(1), incarnation, Some(cluster))
             .expect("begun");
-        folder.finish(cluster, Some(&configuration)).expect("formed");
-        let opened = folder.start(storage::Options::default()).expect("open");
+        directory
+            .finish_init(cluster, Some(&configuration))
+            .expect("formed");
+        let opened = directory.start(storage::Options::default()).expect("open");
         let point = LogBase {
             id: opened.recovered.last,
             checksum: opened.recovered.last_checksum,
@@ -237,7 +244,7 @@ mod tests {
             .expect("there");
         assert_eq!(
             all,
-            write(point, &configuration, &rows, storage::snapshot::BLOCK_BYTES)
+            encode_snapshot(point, &configuration, &rows, storage::snapshot::BLOCK_BYTES)
         );
     }
 }

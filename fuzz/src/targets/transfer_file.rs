@@ -6,19 +6,19 @@
 use migration::item::{Item, SourceEvent};
 use migration::r_nacos::{MAGIC, read_transfer};
 
-use crate::alloc::bounded;
+use crate::alloc::assert_memory_limit;
 
 /// Maximum memory per byte of input: each version of a config becomes a change with all its attributes.
-const EXPANSION_MAX: usize = 1_024;
+const MEMORY_PER_INPUT_BYTE_MAX: usize = 1_024;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     let with_head = [MAGIC, data].concat();
     for file in [data, &with_head] {
-        let bytes_max = EXPANSION_MAX * file.len() + (64 << 10);
+        let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * file.len() + (64 << 10);
         let mut items = Vec::new();
         // An error is one of the two allowed results.
-        drop(bounded("a transfer file", bytes_max, || {
+        drop(assert_memory_limit("a transfer file", bytes_max, || {
             read_transfer(file, &mut |found| {
                 items.extend(match found {
                     SourceEvent::Item(item) => Some(item),

@@ -19,38 +19,38 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, Persist, Term, Token};
 use storage::mark::{Mark, Slots};
-use storage::{ClusterId, Completion, DataDir, OpenedStorage, Options, Table, Volume, WriterHandle};
+use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
 use crate::damage::Damage;
 use crate::input::Input;
 use crate::messages::{incarnation, membership};
 
 const CLUSTER: ClusterId = ClusterId(0xc1);
-const ROWS: Table = Table(1);
+const ROWS_TABLE: Table = Table(1);
 
 /// Number of batches in a directory, and of entries in a batch.
 const BATCHES: u64 = 4;
 const BATCH_ENTRIES: u64 = 3;
 
 /// Maximum number of corruptions in one directory.
-const DAMAGES_MAX: usize = 3;
+const CORRUPTIONS_MAX: usize = 3;
 
 /// Checks the guarantees of this module.
 pub fn check(data: &[u8]) {
     ignore_third_party_panics();
     let mut input = Input::new(data);
-    let images = images();
-    let image = &images[input.below(images.len())];
-    let files = image.damaged(&mut input);
+    let images = data_dir_images();
+    let image = &images[input.number_below(images.len())];
+    let files = image.corrupted_files(&mut input);
     let dir = super::temp_dir();
     image.write(dir.path(), &files);
     let mark = readable_mark(&files);
     let first = image.open(dir.path(), &files, mark);
     let second = image.open(dir.path(), &files, mark);
     match first {
-        Outcome::Healthy { last } => assert_eq!(second, Outcome::Healthy { last }),
-        Outcome::Suspect | Outcome::Refused => {
-            let healed = matches!(second, Outcome::Healthy { .. });
+        OpenOutcome::Healthy { last } => assert_eq!(second, OpenOutcome::Healthy { last }),
+        OpenOutcome::Suspect | OpenOutcome::Refused => {
+            let healed = matches!(second, OpenOutcome::Healthy { .. });
             assert!(!healed, "{first:?}, and after a restart nobody knows of it");
         }
     }
@@ -58,7 +58,7 @@ pub fn check(data: &[u8]) {
 
 /// Result of opening a directory.
 #[derive(Debug, PartialEq)]
-enum Outcome {
+enum OpenOutcome {
     Healthy { last: Index },
     Suspect,
     Refused,
@@ -66,17 +66,17 @@ enum Outcome {
 
 /// A file in a data directory: its name, its bytes without trailing zeros, and its length.
 #[derive(Clone, Debug)]
-struct Content {
+struct FileImage {
     name: PathBuf,
     bytes: Vec<u8>,
     length: u64,
 }
 
 /// A data directory, and the data that was written to it.
-struct Image {
+struct DataDirImage {
     /// All directories below the root, including empty ones, which fjall needs.
     folders: Vec<PathBuf>,
-    files: Vec<Content>,
+    files: Vec<FileImage>,
     /// Entries starting at index 1.
     entries: Vec<Entry>,
     /// Position of each batch in the journal, and its last index.
@@ -92,10 +92,10 @@ struct Image {
 
 // --- invariants -----------------------------------------------------------------------------------
 
-impl Image {
-    fn damaged(&self, input: &mut Input<'_>) -> Vec<Content> {
+impl DataDirImage {
+    fn corrupted_files(&self, input: &mut Input<'_>) -> Vec<FileImage> {
         let mut files = self.files.clone();
-        for _ in 0..input.below(DAMAGES_MAX + 1) {
+        for _ in 0..input.number_below(CORRUPTIONS_MAX + 1) {
             // Half of the damage affects the most important files.
             let chosen = match input.u8() {
                 0..=95 => files.iter().position(|file| file.name.ends_with(&self.journal)),
@@ -106,7 +106,7 @@ impl Image {
             if let Some(damage) = Damage::choose(input, file.bytes.len()) {
                 damage.apply(&mut file.bytes);
                 file.length = match damage {
-                    Damage::Cut { length } if input.flag() => length as u64,
+                    Damage::Cut { length } if input.read_bool() => length as u64,
                     _ => file.length,
                 };
             }
@@ -114,26 +114,26 @@ impl Image {
         files
     }
 
-    fn open(&self, dir: &Path, files: &[Content], mark: Option<Mark>) -> Outcome {
-        let opened = match DataDir::open(dir).and_then(|folder| folder.start(options())) {
+    fn open(&self, dir: &Path, files: &[FileImage], mark: Option<Mark>) -> OpenOutcome {
+        let opened = match DataDir::open(dir).and_then(|directory| directory.start(options())) {
             Ok(opened) => opened,
             Err(error) => {
                 assert!(error.to_string().len() > 20, "refused without a word: {error}");
-                return Outcome::Refused;
+                return OpenOutcome::Refused;
             }
         };
-        self.expect_prefix(&opened);
-        self.expect_rows(&opened);
+        self.assert_log_is_prefix(&opened);
+        self.assert_rows_match_applied_index(&opened);
         let last = opened.recovered.last.index;
         if opened.recovered.suspicion.is_some() {
-            return Outcome::Suspect;
+            return OpenOutcome::Suspect;
         }
         let mark = mark.expect("a folder without a mark is refused");
         assert!(
             last >= mark.synced.id.index,
             "healthy, and it ends at {last} before the mark"
         );
-        self.expect_no_loss(last, files);
+        self.assert_no_intact_batch_lost(last, files);
         let is_newest_mark = mark == self.mark;
         if is_newest_mark {
             let found = opened.recovered.hard_state;
@@ -144,11 +144,11 @@ impl Image {
             );
             assert!(opened.identity.boot > self.boot, "a boot number twice");
         }
-        Outcome::Healthy { last }
+        OpenOutcome::Healthy { last }
     }
 
     /// Checks that the log is a part of what was written.
-    fn expect_prefix(&self, opened: &OpenedStorage) {
+    fn assert_log_is_prefix(&self, opened: &OpenedStorage) {
         let (base, last) = (opened.recovered.base, opened.recovered.last);
         assert_eq!(opened.identity.id, NodeId(1));
         for (point, what) in [(base.id, "base"), (last, "end")] {
@@ -182,11 +182,11 @@ impl Image {
 
     /// Checks that the state matches its applied index: it must have the rows of all entries up to that index, and no
     /// others.
-    fn expect_rows(&self, opened: &OpenedStorage) {
-        let applied = opened.tables.applied().id.index;
+    fn assert_rows_match_applied_index(&self, opened: &OpenedStorage) {
+        let applied = opened.tables.applied_position().id.index;
         assert!(applied <= self.applied, "applied {applied} of {}", self.applied);
         let mut expected = self.entries.iter().take(applied.0 as usize);
-        for row in opened.tables.scan(ROWS, &[]) {
+        for row in opened.tables.scan(ROWS_TABLE, &[]) {
             // Damage in a table file is only detected when the file is read.
             let Ok((key, value)) = row else { return };
             let entry = expected.next().expect("a row beyond the applied point");
@@ -198,9 +198,9 @@ impl Image {
 
     /// Checks that missing batches were damaged, from the first missing one on. An intact batch after a damaged one
     /// proves that the damaged one had been synced.
-    fn expect_no_loss(&self, last: Index, files: &[Content]) {
-        let now = content(files, &format!("wal/{}", self.journal));
-        let before = content(&self.files, &format!("wal/{}", self.journal));
+    fn assert_no_intact_batch_lost(&self, last: Index, files: &[FileImage]) {
+        let now = file_content(files, &format!("wal/{}", self.journal));
+        let before = file_content(&self.files, &format!("wal/{}", self.journal));
         for (start, end, batch_last) in &self.batches {
             let is_intact = now.get(*start..*end) == before.get(*start..*end);
             assert!(
@@ -212,22 +212,22 @@ impl Image {
 }
 
 /// The vote and fsync position that can still be read after the corruption.
-fn readable_mark(files: &[Content]) -> Option<Mark> {
-    match Slots::parse(content(files, "mark")) {
+fn readable_mark(files: &[FileImage]) -> Option<Mark> {
+    match Slots::parse(file_content(files, "mark")) {
         Slots::Read { mark, .. } => Some(mark),
         Slots::Missing | Slots::Lost => None,
     }
 }
 
-fn content<'a>(files: &'a [Content], name: &str) -> &'a [u8] {
+fn file_content<'a>(files: &'a [FileImage], name: &str) -> &'a [u8] {
     let file = files.iter().find(|file| file.name == Path::new(name));
     file.map_or(&[], |file| &file.bytes)
 }
 
 // --- data directories -----------------------------------------------------------------------------
 
-fn images() -> &'static [Image] {
-    static IMAGES: OnceLock<Vec<Image>> = OnceLock::new();
+fn data_dir_images() -> &'static [DataDirImage] {
+    static IMAGES: OnceLock<Vec<DataDirImage>> = OnceLock::new();
     IMAGES.get_or_init(|| {
         vec![
             create_image(false, false),
@@ -240,7 +240,7 @@ fn images() -> &'static [Image] {
 /// A running log writer.
 struct Writer {
     handle: Option<WriterHandle>,
-    completions: mpsc::Receiver<Completion>,
+    completions: mpsc::Receiver<WriterEvent>,
     token: u64,
     last: LogBase,
     entries: Vec<Entry>,
@@ -254,14 +254,14 @@ impl Writer {
         handle.submit(Persist { token, ..persist });
         loop {
             match self.completions.recv().expect("an answer") {
-                Completion::Persisted { token: done, .. } if done == token => return,
-                Completion::Failed(error) => panic!("the disk of this machine failed: {error}"),
+                WriterEvent::Persisted { token: done, .. } if done == token => return,
+                WriterEvent::Failed(error) => panic!("the disk of this machine failed: {error}"),
                 _ => {}
             }
         }
     }
 
-    fn batch(&mut self, term: Term) -> Vec<Entry> {
+    fn append_batch(&mut self, term: Term) -> Vec<Entry> {
         let first = self.entries.len();
         for _ in 0..BATCH_ENTRIES {
             let index = self.last.id.index.next();
@@ -283,16 +283,16 @@ impl Writer {
 
 /// Creates a data directory. `is_closed`: the writer was shut down cleanly, so the recorded fsync position is at the
 /// end of the log. `is_cut`: a snapshot was taken halfway, and the log starts after it.
-fn create_image(is_closed: bool, is_cut: bool) -> Image {
+fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let dir = super::temp_dir();
-    let mut folder = DataDir::open(dir.path()).expect("a folder");
-    folder
-        .begin(NodeId(1), incarnation(1), Some(CLUSTER))
+    let mut directory = DataDir::open(dir.path()).expect("a folder");
+    directory
+        .begin_init(NodeId(1), incarnation(1), Some(CLUSTER))
         .expect("begun");
-    folder
-        .finish(CLUSTER, Some(&membership([1, 2, 3])))
+    directory
+        .finish_init(CLUSTER, Some(&membership([1, 2, 3])))
         .expect("formed");
-    let opened = folder.start(options()).expect("open");
+    let opened = directory.start(options()).expect("open");
     let boot = opened.identity.boot;
     let founding = opened
         .reader
@@ -316,9 +316,9 @@ fn create_image(is_closed: bool, is_cut: bool) -> Image {
     let mut batches = Vec::new();
     let mut hard = opened.recovered.hard_state;
     for batch in 0..BATCHES {
-        let start = trimmed(&journal).len();
+        let start = read_without_trailing_zeros(&journal).len();
         let term = Term(1 + batch / 2);
-        let entries = writer.batch(term);
+        let entries = writer.append_batch(term);
         hard = HardState {
             term,
             vote: Some(NodeId(1 + batch / 2)),
@@ -329,10 +329,14 @@ fn create_image(is_closed: bool, is_cut: bool) -> Image {
             hard_state: Some(hard),
             ..Persist::default()
         });
-        batches.push((start, trimmed(&journal).len(), writer.last.id.index));
+        batches.push((
+            start,
+            read_without_trailing_zeros(&journal).len(),
+            writer.last.id.index,
+        ));
     }
     let applied = Index(1 + BATCH_ENTRIES * BATCHES / 2);
-    apply(&opened.tables, &writer.entries, applied);
+    apply_entries(&opened.tables, &writer.entries, applied);
     if is_cut {
         let configuration = membership([1, 2, 3]);
         let meta = opened
@@ -343,13 +347,17 @@ fn create_image(is_closed: bool, is_cut: bool) -> Image {
             id: meta.last,
             checksum: meta.checksum,
         };
-        let start = trimmed(&journal).len();
+        let start = read_without_trailing_zeros(&journal).len();
         writer.persist(Persist {
             compact_to: Some(base),
             hard_state: Some(hard),
             ..Persist::default()
         });
-        batches.push((start, trimmed(&journal).len(), writer.last.id.index));
+        batches.push((
+            start,
+            read_without_trailing_zeros(&journal).len(),
+            writer.last.id.index,
+        ));
     }
     if is_closed {
         writer.handle.take().expect("running").close();
@@ -360,7 +368,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> Image {
     if let Some(handle) = writer.handle.take() {
         handle.close();
     }
-    Image {
+    DataDirImage {
         folders,
         files,
         entries: writer.entries,
@@ -378,10 +386,10 @@ fn create_image(is_closed: bool, is_cut: bool) -> Image {
 }
 
 /// Writes and syncs a row for each entry up to `applied`.
-fn apply(tables: &storage::Tables, entries: &[Entry], applied: Index) {
+fn apply_entries(tables: &storage::Tables, entries: &[Entry], applied: Index) {
     for entry in entries.iter().take(applied.0 as usize) {
         let mut batch = tables.batch();
-        batch.put(ROWS, &entry.id.index.0.to_be_bytes(), entry.payload.clone());
+        batch.put(ROWS_TABLE, &entry.id.index.0.to_be_bytes(), entry.payload.clone());
         let point = LogBase {
             id: entry.id,
             checksum: entry.checksum,
@@ -413,7 +421,7 @@ fn newest_journal(database: &Path) -> PathBuf {
 }
 
 /// Returns the content without trailing zeros.
-fn trimmed(path: &Path) -> Vec<u8> {
+fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
     let mut bytes = fs::read(path).expect("readable");
     let end = bytes
         .iter()
@@ -425,34 +433,34 @@ fn trimmed(path: &Path) -> Vec<u8> {
 }
 
 /// Lists the directories below `root` and their files, without the lock file.
-fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<Content>) {
-    let (mut folders, mut files) = (Vec::new(), Vec::new());
+fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
+    let (mut dirs, mut files) = (Vec::new(), Vec::new());
     let mut unread = vec![root.to_owned()];
-    while let Some(folder) = unread.pop() {
-        for entry in fs::read_dir(&folder).expect("readable").flatten() {
+    while let Some(dir) = unread.pop() {
+        for entry in fs::read_dir(&dir).expect("readable").flatten() {
             let path = entry.path();
             let name = path.strip_prefix(root).expect("below the root").to_owned();
             if path.is_dir() {
                 unread.push(path);
-                folders.push(name);
+                dirs.push(name);
             } else if !name.ends_with("LOCK") {
-                files.push(Content {
+                files.push(FileImage {
                     name,
                     length: entry.metadata().expect("a length").len(),
-                    bytes: trimmed(&path),
+                    bytes: read_without_trailing_zeros(&path),
                 });
             }
         }
     }
     files.sort_by(|a, b| a.name.cmp(&b.name));
-    (folders, files)
+    (dirs, files)
 }
 
-impl Image {
+impl DataDirImage {
     /// Creates the directory with these files.
-    fn write(&self, root: &Path, files: &[Content]) {
-        for folder in &self.folders {
-            fs::create_dir_all(root.join(folder)).expect("created");
+    fn write(&self, root: &Path, files: &[FileImage]) {
+        for dir in &self.folders {
+            fs::create_dir_all(root.join(dir)).expect("created");
         }
         for content in files {
             let path = root.join(&content.name);
@@ -467,8 +475,8 @@ impl Image {
 /// hook would abort the process. So the hook ignores panics that originate in third-party code. If such a panic is not
 /// caught, the run still fails.
 fn ignore_third_party_panics() {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
+    static INSTALL_PANIC_HOOK: Once = Once::new();
+    INSTALL_PANIC_HOOK.call_once(|| {
         let usual = Mutex::new(panic::take_hook());
         panic::set_hook(Box::new(move |info| {
             let is_ours = info
@@ -507,13 +515,13 @@ mod tests {
     /// A check that accepts every rejection would never fail. So undamaged directories must open.
     #[test]
     fn undamaged_directory_is_healthy_and_complete() {
-        for image in images() {
+        for image in data_dir_images() {
             let dir = super::super::temp_dir();
             image.write(dir.path(), &image.files);
             for _ in 0..2 {
                 let last = image.entries.last().expect("entries").id.index;
                 let outcome = image.open(dir.path(), &image.files, Some(image.mark));
-                assert_eq!(outcome, Outcome::Healthy { last });
+                assert_eq!(outcome, OpenOutcome::Healthy { last });
             }
         }
     }
@@ -521,12 +529,12 @@ mod tests {
     /// A member recovers from most damage, so random inputs rarely lead to a rejection.
     #[test]
     fn directory_without_format_file_and_mark_is_rejected() {
-        for image in images() {
+        for image in data_dir_images() {
             let mut files = image.files.clone();
             files.retain(|file| file.name != Path::new("FORMAT") && file.name != Path::new("mark"));
             let dir = super::super::temp_dir();
             image.write(dir.path(), &files);
-            assert_eq!(image.open(dir.path(), &files, None), Outcome::Refused);
+            assert_eq!(image.open(dir.path(), &files, None), OpenOutcome::Refused);
         }
     }
 
@@ -538,14 +546,14 @@ mod tests {
         for _ in 0..80 {
             let data = dice.bytes(24);
             let mut input = Input::new(&data);
-            let image = &images()[input.below(images().len())];
-            let files = image.damaged(&mut input);
+            let image = &data_dir_images()[input.number_below(data_dir_images().len())];
+            let files = image.corrupted_files(&mut input);
             let dir = super::super::temp_dir();
             image.write(dir.path(), &files);
             match image.open(dir.path(), &files, readable_mark(&files)) {
-                Outcome::Healthy { .. } => seen[0] += 1,
-                Outcome::Suspect => seen[1] += 1,
-                Outcome::Refused => seen[2] += 1,
+                OpenOutcome::Healthy { .. } => seen[0] += 1,
+                OpenOutcome::Suspect => seen[1] += 1,
+                OpenOutcome::Refused => seen[2] += 1,
             }
         }
         assert!(seen[0] > 0 && seen[1] > 0, "healthy, suspect, refused: {seen:?}");

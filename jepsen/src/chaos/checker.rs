@@ -51,7 +51,7 @@ pub fn check_register(operations: &[&Operation]) -> CheckResult {
         .copied()
         .filter(|operation| is_informative(operation))
         .collect();
-    let seen: HashSet<u32> = all.iter().copied().flat_map(observed).collect();
+    let seen: HashSet<u32> = all.iter().copied().flat_map(observed_value).collect();
     let without_unseen: Vec<&Operation> = all
         .iter()
         .copied()
@@ -78,7 +78,7 @@ fn is_informative(operation: &Operation) -> bool {
 }
 
 /// Returns the value that must have been in the register, according to this operation.
-fn observed(operation: &Operation) -> Option<u32> {
+fn observed_value(operation: &Operation) -> Option<u32> {
     match (operation.action, operation.answer) {
         (Action::Read, OperationResult::Value(value)) => Some(value),
         (Action::Cas { expected, .. }, OperationResult::Applied | OperationResult::Unknown) => Some(expected),
@@ -114,7 +114,7 @@ impl State {
     /// operation depends on that change. If a blind write follows, the same order without the unknown operation is
     /// equally valid. Without this rule each unknown outcome would double the search space; with it, dozens are
     /// affordable.
-    fn after(self, operation: &Operation) -> Option<Self> {
+    fn after_operation(self, operation: &Operation) -> Option<Self> {
         let blind = matches!(operation.action, Action::Write(_) | Action::Delete);
         if self.to_be_seen && blind {
             return None;
@@ -139,7 +139,7 @@ struct LinearizedSet {
 }
 
 impl LinearizedSet {
-    fn none(operations: usize) -> Self {
+    fn empty(operations: usize) -> Self {
         let words = operations.div_ceil(64);
         Self {
             known: vec![0; words],
@@ -269,7 +269,7 @@ impl<'a> Search<'a> {
 
     fn run(mut self) -> CheckResult {
         let mut remembered = VisitedCache::default();
-        let mut placed = LinearizedSet::none(self.operations.len());
+        let mut placed = LinearizedSet::empty(self.operations.len());
         let mut taken: Vec<(usize, State)> = Vec::new();
         let mut state = State {
             value: ABSENT,
@@ -285,12 +285,12 @@ impl<'a> Search<'a> {
             let HistoryEvent { operation, returns } = self.events[at];
             if !returns {
                 let known = self.return_of[operation] != 0;
-                let after = state.after(self.operations[operation]);
+                let after = state.after_operation(self.operations[operation]);
                 if let Some(after) = after.filter(|_| self.is_next_in_delete_order(operation, &placed)) {
                     placed.set(operation, known, true);
                     if remembered.insert(&placed, after) {
                         taken.push((at, state));
-                        self.lift(at);
+                        self.remove_operation(at);
                         state = after;
                         at = self.next[0];
                         continue;
@@ -332,7 +332,7 @@ impl<'a> Search<'a> {
             let (place, before) = taken.pop()?;
             let operation = self.events[place].operation;
             placed.set(operation, self.return_of[operation] != 0, false);
-            self.unlift(place);
+            self.restore_operation(place);
             if self.operations[operation].action != Action::Read {
                 return Some((self.next[place], before));
             }
@@ -347,7 +347,7 @@ impl<'a> Search<'a> {
     }
 
     /// Removes an invocation and its return from the list.
-    fn lift(&mut self, place: usize) {
+    fn remove_operation(&mut self, place: usize) {
         self.unlink(place);
         let back = self.return_of[self.events[place].operation];
         if back != 0 {
@@ -356,8 +356,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Reverts the most recent [`Self::lift`] that is still in effect.
-    fn unlift(&mut self, place: usize) {
+    /// Reverts the most recent [`Self::remove_operation`] that is still in effect.
+    fn restore_operation(&mut self, place: usize) {
         let back = self.return_of[self.events[place].operation];
         if back != 0 {
             self.required += 1;
@@ -398,7 +398,7 @@ mod tests {
         }
     }
 
-    fn finding(operations: &[Operation]) -> CheckResult {
+    fn check_operations(operations: &[Operation]) -> CheckResult {
         check_register(&operations.iter().collect::<Vec<_>>())
     }
 
@@ -413,15 +413,15 @@ mod tests {
     #[test]
     fn read_observes_preceding_write() {
         assert_eq!(
-            finding(&[write(1, 0, 1), read(1, 2, 3)]),
+            check_operations(&[write(1, 0, 1), read(1, 2, 3)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            finding(&[write(1, 0, 1), read(0, 2, 3)]),
+            check_operations(&[write(1, 0, 1), read(0, 2, 3)]),
             CheckResult::Violation(_)
         ));
         assert_eq!(
-            finding(&[write(1, 0, 3), read(0, 1, 2)]),
+            check_operations(&[write(1, 0, 3), read(0, 1, 2)]),
             CheckResult::Linearizable
         );
     }
@@ -429,24 +429,24 @@ mod tests {
     #[test]
     fn reads_are_monotonic() {
         let back = [write(1, 0, 1), write(2, 2, 9), read(2, 3, 4), read(1, 5, 6)];
-        assert!(matches!(finding(&back), CheckResult::Violation(_)));
+        assert!(matches!(check_operations(&back), CheckResult::Violation(_)));
         let forth = [write(1, 0, 1), write(2, 2, 9), read(1, 3, 4), read(2, 5, 6)];
-        assert_eq!(finding(&forth), CheckResult::Linearizable);
+        assert_eq!(check_operations(&forth), CheckResult::Linearizable);
     }
 
     #[test]
     fn unknown_write_applies_at_most_once_after_invocation() {
         let unknown = |from, to| operation(Action::Write(7), OperationResult::Unknown, from, to);
         assert_eq!(
-            finding(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5), read(7, 6, 8)]),
+            check_operations(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5), read(7, 6, 8)]),
             CheckResult::Linearizable
         );
         assert_eq!(
-            finding(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5)]),
+            check_operations(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            finding(&[read(7, 0, 1), unknown(2, 3)]),
+            check_operations(&[read(7, 0, 1), unknown(2, 3)]),
             CheckResult::Violation(_)
         ));
         let twice = [
@@ -456,7 +456,7 @@ mod tests {
             read(1, 6, 7),
             read(7, 8, 9),
         ];
-        assert!(matches!(finding(&twice), CheckResult::Violation(_)));
+        assert!(matches!(check_operations(&twice), CheckResult::Violation(_)));
     }
 
     #[test]
@@ -468,11 +468,14 @@ mod tests {
             5,
         );
         assert!(matches!(
-            finding(&[write(1, 0, 1), cas.clone()]),
+            check_operations(&[write(1, 0, 1), cas.clone()]),
             CheckResult::Violation(_)
         ));
         let unseen = operation(Action::Write(3), OperationResult::Unknown, 2, 3);
-        assert_eq!(finding(&[write(1, 0, 1), unseen, cas]), CheckResult::Linearizable);
+        assert_eq!(
+            check_operations(&[write(1, 0, 1), unseen, cas]),
+            CheckResult::Linearizable
+        );
     }
 
     #[test]
@@ -486,11 +489,11 @@ mod tests {
             )
         };
         assert_eq!(
-            finding(&[write(1, 0, 1), cas(2, 2, 3), read(2, 4, 5)]),
+            check_operations(&[write(1, 0, 1), cas(2, 2, 3), read(2, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            finding(&[write(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
+            check_operations(&[write(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
             CheckResult::Violation(_)
         ));
     }
@@ -499,11 +502,11 @@ mod tests {
     fn deleted_register_is_absent() {
         let delete = operation(Action::Delete, OperationResult::Applied, 2, 3);
         assert_eq!(
-            finding(&[write(1, 0, 1), delete.clone(), read(0, 4, 5)]),
+            check_operations(&[write(1, 0, 1), delete.clone(), read(0, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            finding(&[write(1, 0, 1), delete, read(1, 4, 5)]),
+            check_operations(&[write(1, 0, 1), delete, read(1, 4, 5)]),
             CheckResult::Violation(_)
         ));
     }
@@ -515,10 +518,14 @@ mod tests {
     fn valid_histories_are_accepted_and_stale_reads_rejected() {
         for seed in 0..100 {
             let mut history = linearizable_history(seed);
-            assert_eq!(finding(&history), CheckResult::Linearizable, "seed {seed}");
+            assert_eq!(
+                check_operations(&history),
+                CheckResult::Linearizable,
+                "seed {seed}"
+            );
             if make_one_read_stale(&mut history, seed) {
                 assert!(
-                    matches!(finding(&history), CheckResult::Violation(_)),
+                    matches!(check_operations(&history), CheckResult::Violation(_)),
                     "seed {seed}: {history:?}"
                 );
             }
@@ -534,10 +541,10 @@ mod tests {
             // Times are multiples of 1,000 plus a unique offset, so that no two are equal.
             let effect = u64::from(number) * 1000;
             let unique = u64::from(number);
-            let from = effect.saturating_sub(dice.between(0, 3) * 1000) + unique;
-            let to = effect + dice.between(0, 3) * 1000 + 500 + unique;
+            let from = effect.saturating_sub(dice.next_in_range(0, 3) * 1000) + unique;
+            let to = effect + dice.next_in_range(0, 3) * 1000 + 500 + unique;
             let unknown = dice.chance(7);
-            let (action, answer) = match dice.below(4) {
+            let (action, answer) = match dice.next_below(4) {
                 0 => (Action::Read, OperationResult::Value(value)),
                 1 => (Action::Delete, OperationResult::Applied),
                 2 => {
@@ -592,12 +599,12 @@ mod tests {
             .filter(|at| matches!(history[*at].answer, OperationResult::Value(_)))
             .collect();
         while !reads.is_empty() {
-            let at = reads.swap_remove(dice.below(reads.len()));
-            let began = history[at].invoked.order;
+            let at = reads.swap_remove(dice.next_below(reads.len()));
+            let started = history[at].invoked.order;
             let stale = finished.iter().find(|(_, _, returned)| {
                 finished
                     .iter()
-                    .any(|(_, invoked, over)| invoked > returned && *over < began)
+                    .any(|(_, invoked, over)| invoked > returned && *over < started)
             });
             if let Some((value, _, _)) = stale {
                 history[at].answer = OperationResult::Value(*value);

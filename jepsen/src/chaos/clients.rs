@@ -20,7 +20,7 @@ const REGISTERS: usize = 5;
 const OPERATIONS_PER_REGISTER: (u64, u64) = (100, 300);
 
 /// Delay between two operations of a client, in milliseconds.
-const PAUSE: (u64, u64) = (2, 30);
+const OPERATION_DELAY_MS: (u64, u64) = (2, 30);
 
 /// Probability, in percent, that a client uses the same register again.
 const SAME_REGISTER_PERCENT: u64 = 40;
@@ -40,7 +40,7 @@ enum ClientKind {
 }
 
 impl ClientKind {
-    fn of(client: usize) -> Self {
+    fn for_client(client: usize) -> Self {
         [Self::Bound, Self::Roaming, Self::Patient][client % 3]
     }
 
@@ -98,7 +98,7 @@ impl Registers {
             .map(|key| {
                 (
                     key,
-                    dice.between(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1),
+                    dice.next_in_range(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1),
                 )
             })
             .collect();
@@ -113,13 +113,13 @@ impl Registers {
     }
 
     /// Returns the register for one more operation.
-    fn draw(&self, slot: usize) -> u32 {
+    fn next_register(&self, slot: usize) -> u32 {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         let slot = slot % REGISTERS;
         if slots.current[slot].1 == 0 {
             let life = slots
                 .dice
-                .between(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1);
+                .next_in_range(OPERATIONS_PER_REGISTER.0, OPERATIONS_PER_REGISTER.1);
             slots.current[slot] = (slots.next, life);
             slots.next += 1;
         }
@@ -129,7 +129,7 @@ impl Registers {
 
     /// Number of registers used so far. They are numbered from 0.
     #[must_use]
-    pub fn used(&self) -> u32 {
+    pub fn used_count(&self) -> u32 {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner).next
     }
 
@@ -160,10 +160,12 @@ impl Clients {
             .map(|number| {
                 let one = ClientWorker {
                     number,
-                    habit: ClientKind::of(number),
+                    habit: ClientKind::for_client(number),
                     clients: addresses
                         .iter()
-                        .map(|address| Client::new(*address, ClientKind::of(number).request_timeout()))
+                        .map(|address| {
+                            Client::new(*address, ClientKind::for_client(number).request_timeout())
+                        })
                         .collect(),
                     dice: SeededRng::new(seed ^ ((number as u64 + 1) << 40)),
                     slot: 0,
@@ -207,27 +209,31 @@ impl ClientWorker {
         while !stop.load(Ordering::Relaxed) {
             // Often the same register is used again, so that a compare-and-set can follow a read.
             if !self.dice.chance(SAME_REGISTER_PERCENT) {
-                self.slot = self.dice.below(REGISTERS);
+                self.slot = self.dice.next_below(REGISTERS);
             }
-            let key = self.registers.draw(self.slot);
+            let key = self.registers.next_register(self.slot);
             let node = match self.habit {
                 ClientKind::Bound => self.number % self.clients.len(),
-                ClientKind::Roaming | ClientKind::Patient => self.dice.below(self.clients.len()),
+                ClientKind::Roaming | ClientKind::Patient => self.dice.next_below(self.clients.len()),
             };
-            let action = self.choose(key);
+            let action = self.choose_action(key);
             let answer = self.execute(key, node, action).await;
             if answer == OperationResult::Refused {
                 sleep(REJECTED_BACKOFF).await;
             }
-            sleep(Duration::from_millis(self.dice.between(PAUSE.0, PAUSE.1))).await;
+            sleep(Duration::from_millis(
+                self.dice
+                    .next_in_range(OPERATION_DELAY_MS.0, OPERATION_DELAY_MS.1),
+            ))
+            .await;
         }
     }
 
     /// Compare-and-set is used on registers with an even number, deletes on those with an odd one. They are never
     /// mixed, since Nacos versions differ in what a compare-and-set does if the config does not exist.
-    fn choose(&mut self, key: u32) -> Action {
+    fn choose_action(&mut self, key: u32) -> Action {
         let (seen_key, seen) = self.seen;
-        match self.dice.below(10) {
+        match self.dice.next_below(10) {
             0..=4 => Action::Read,
             5..=7 if key.is_multiple_of(2) && seen_key == key && seen != ABSENT => {
                 self.seen = (key, ABSENT);
@@ -314,7 +320,7 @@ mod tests {
         let registers = Registers::new(1);
         let mut lives = std::collections::BTreeMap::new();
         for _ in 0..5000 {
-            *lives.entry(registers.draw(0)).or_insert(0_u64) += 1;
+            *lives.entry(registers.next_register(0)).or_insert(0_u64) += 1;
         }
         lives.pop_last();
         assert!(lives.len() > 10);

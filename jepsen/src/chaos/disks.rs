@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::cluster::Cluster;
 use crate::disk::Disk;
-use crate::node::Spec;
+use crate::node::NodeSpec;
 
 /// How long servers keep running after their disk has failed, before they are killed. This is long enough for a server
 /// that ignores fsync errors to acknowledge a write.
@@ -23,7 +23,7 @@ pub struct Disks {
 impl Disks {
     /// Mounts one disk per node under `directory`, and puts the data directories on them. Requires root and loop
     /// devices.
-    pub fn mount(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Self> {
+    pub fn mount(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result<Self> {
         let mut disks = Vec::new();
         for place in 1..=specs.len() {
             disks.push(Disk::new(directory, &format!("disk{place}"))?);
@@ -39,13 +39,13 @@ impl Disks {
 
     /// True if the disk of this node has power, or the node uses no disk of its own.
     #[must_use]
-    pub fn is_on(&self, place: usize) -> bool {
+    pub fn has_power(&self, place: usize) -> bool {
         !self.off.contains(&place)
     }
 
     /// Cuts the power to these nodes: their processes exit, and unsynced data is lost. Either the processes are killed
     /// first, or the disks fail while the processes are running.
-    pub async fn cut(
+    pub async fn cut_power(
         &mut self,
         cluster: &mut Cluster,
         places: &[usize],
@@ -57,7 +57,7 @@ impl Disks {
         for place in places {
             if self.off.insert(*place) {
                 cluster.nodes[*place]
-                    .while_paused(|| self.disks[*place].cut())
+                    .while_paused(|| self.disks[*place].cut_power())
                     .await?;
             }
         }
@@ -84,13 +84,13 @@ impl Disks {
     pub fn fill(&self, places: &[usize], left_bytes: u64) -> anyhow::Result<()> {
         places
             .iter()
-            .filter(|place| self.is_on(**place))
+            .filter(|place| self.has_power(**place))
             .try_for_each(|place| self.disks[*place].fill(left_bytes))
     }
 
     /// Frees the space again.
     pub fn free_space(&self, places: &[usize]) -> anyhow::Result<()> {
-        for place in places.iter().filter(|place| self.is_on(**place)) {
+        for place in places.iter().filter(|place| self.has_power(**place)) {
             self.disks[*place].free_space()?;
         }
         Ok(())

@@ -15,18 +15,18 @@ const SUCCESSES_PER_SECOND: usize = 20;
 /// Activity counters that determine whether a run is conclusive. Any machine eventually reaches the required counts; on
 /// a slow one the run takes longer.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Counts {
+pub(super) struct ActivityCounts {
     successes: usize,
     compared: usize,
     acknowledged: usize,
     told: usize,
 }
 
-impl Counts {
+impl ActivityCounts {
     pub(super) fn new(history: &History, ledger: &Ledger, listeners: &Listeners) -> Self {
         Self {
-            successes: history.successes(),
-            compared: history.cas_successes(),
+            successes: history.success_count(),
+            compared: history.cas_success_count(),
             acknowledged: ledger.count(WriteOutcome::Done),
             told: listeners.notification_count(),
         }
@@ -69,15 +69,15 @@ pub(super) fn check_fault_coverage(
     leader_changes: u64,
     report: &mut Report,
 ) {
-    report.figure("faults", format!("{:?}", nemesis.done()));
-    report.figure(
+    report.add_measurement("faults", format!("{:?}", nemesis.fault_counts()));
+    report.add_measurement(
         "writes rejected for lack of disk space",
         history.disk_full_rejections(),
     );
-    for group in nemesis.missing(history) {
+    for group in nemesis.missing_fault_groups(history) {
         report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
     }
-    report.require(nemesis.done().is_empty() || leader_changes > 0, || {
+    report.require(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
         "the leader never changed".to_owned()
     });
 }
@@ -104,8 +104,8 @@ pub(super) fn check_history(history: &History, report: &mut Report) {
     let compared =
         count(|o| matches!(o.action, Action::Cas { .. }) && matches!(o.answer, OperationResult::Applied));
     let unknown = count(|operation| operation.answer == OperationResult::Unknown);
-    report.figure("registers checked", findings.len());
-    report.figure(
+    report.add_measurement("registers checked", findings.len());
+    report.add_measurement(
         "operations",
         format!(
             "{} ({reads} reads, {writes} writes of which {compared} CAS, {unknown} unknown)",

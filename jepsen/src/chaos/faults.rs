@@ -8,7 +8,7 @@ use serde::Serialize;
 /// Groups of faults that can be requested for a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
-pub enum Group {
+pub enum FaultGroup {
     /// SIGKILL the leader, one node or all nodes; SIGTERM a node.
     Kill,
     /// SIGSTOP and SIGCONT the leader or one node.
@@ -22,7 +22,7 @@ pub enum Group {
     Disk,
 }
 
-impl Group {
+impl FaultGroup {
     /// All groups.
     pub const ALL: [Self; 5] = [Self::Kill, Self::Pause, Self::Partition, Self::Power, Self::Disk];
 
@@ -69,56 +69,61 @@ pub(super) enum Fault {
 }
 
 /// Minimum number of nodes for a minority of several nodes, or for a ring.
-const MANY_NODES: usize = 5;
+const MINORITY_FAULT_NODES_MIN: usize = 5;
 
 /// Fault, its group, its name, and the minimum number of nodes.
-pub(super) type FaultSpec = (Fault, Group, &'static str, usize);
+pub(super) type FaultSpec = (Fault, FaultGroup, &'static str, usize);
 
 /// All faults. The first fault of each group comes before the second one of any group.
 const FAULTS: [FaultSpec; 20] = [
-    (Fault::KillLeader, Group::Kill, "kill leader", 1),
-    (Fault::IsolateLeader, Group::Partition, "isolate leader", 1),
-    (Fault::PauseLeader, Group::Pause, "pause leader", 1),
-    (Fault::FillAll, Group::Disk, "fill all disks", 1),
-    (Fault::PowerAll, Group::Power, "cut the power of all", 1),
-    (Fault::KillAll, Group::Kill, "kill all", 1),
-    (Fault::MuteLeader, Group::Partition, "mute leader", 1),
-    (Fault::KillOne, Group::Kill, "kill one", 1),
-    (Fault::PauseOne, Group::Pause, "pause one", 1),
-    (Fault::DeafLeader, Group::Partition, "deafen leader", 1),
-    (Fault::Terminate, Group::Kill, "terminate leader", 1),
-    (Fault::OneLink, Group::Partition, "cut one link", 1),
-    (Fault::IsolateOne, Group::Partition, "isolate one", 1),
-    (Fault::MuteOne, Group::Partition, "mute one", 1),
-    (Fault::DeafOne, Group::Partition, "deafen one", 1),
+    (Fault::KillLeader, FaultGroup::Kill, "kill leader", 1),
+    (Fault::IsolateLeader, FaultGroup::Partition, "isolate leader", 1),
+    (Fault::PauseLeader, FaultGroup::Pause, "pause leader", 1),
+    (Fault::FillAll, FaultGroup::Disk, "fill all disks", 1),
+    (Fault::PowerAll, FaultGroup::Power, "cut the power of all", 1),
+    (Fault::KillAll, FaultGroup::Kill, "kill all", 1),
+    (Fault::MuteLeader, FaultGroup::Partition, "mute leader", 1),
+    (Fault::KillOne, FaultGroup::Kill, "kill one", 1),
+    (Fault::PauseOne, FaultGroup::Pause, "pause one", 1),
+    (Fault::DeafLeader, FaultGroup::Partition, "deafen leader", 1),
+    (Fault::Terminate, FaultGroup::Kill, "terminate leader", 1),
+    (Fault::OneLink, FaultGroup::Partition, "cut one link", 1),
+    (Fault::IsolateOne, FaultGroup::Partition, "isolate one", 1),
+    (Fault::MuteOne, FaultGroup::Partition, "mute one", 1),
+    (Fault::DeafOne, FaultGroup::Partition, "deafen one", 1),
     (
         Fault::LeaderInMinority,
-        Group::Partition,
+        FaultGroup::Partition,
         "leader in a minority",
-        MANY_NODES,
+        MINORITY_FAULT_NODES_MIN,
     ),
     (
         Fault::MajoritiesRing,
-        Group::Partition,
+        FaultGroup::Partition,
         "ring of majorities",
-        MANY_NODES,
+        MINORITY_FAULT_NODES_MIN,
     ),
-    (Fault::PowerLeader, Group::Power, "cut the power of the leader", 1),
-    (Fault::PowerOne, Group::Power, "cut the power of one", 1),
-    (Fault::FillLeader, Group::Disk, "fill the leader's disk", 1),
+    (
+        Fault::PowerLeader,
+        FaultGroup::Power,
+        "cut the power of the leader",
+        1,
+    ),
+    (Fault::PowerOne, FaultGroup::Power, "cut the power of one", 1),
+    (Fault::FillLeader, FaultGroup::Disk, "fill the leader's disk", 1),
 ];
 
 /// The remaining faults. Each pass contains every fault once, in random order.
 #[derive(Debug)]
 pub(super) struct FaultSchedule {
-    groups: BTreeSet<Group>,
+    groups: BTreeSet<FaultGroup>,
     nodes: usize,
     pass: Vec<FaultSpec>,
     is_first: bool,
 }
 
 impl FaultSchedule {
-    pub(super) fn new(groups: &BTreeSet<Group>, nodes: usize) -> Self {
+    pub(super) fn new(groups: &BTreeSet<FaultGroup>, nodes: usize) -> Self {
         Self {
             groups: groups.clone(),
             nodes,
@@ -129,7 +134,7 @@ impl FaultSchedule {
 
     /// Returns the next fault. The first pass begins with one fault of each group, so that a short run has all
     /// groups.
-    pub(super) fn draw(&mut self, dice: &mut SeededRng) -> Option<FaultSpec> {
+    pub(super) fn next_fault(&mut self, dice: &mut SeededRng) -> Option<FaultSpec> {
         if self.pass.is_empty() {
             let mut all: Vec<_> = FAULTS
                 .into_iter()
@@ -141,7 +146,7 @@ impl FaultSchedule {
                 0
             };
             for at in (fixed + 1..all.len()).rev() {
-                all.swap(at, fixed + dice.below(at - fixed + 1));
+                all.swap(at, fixed + dice.next_below(at - fixed + 1));
             }
             all.reverse();
             self.pass = all;
@@ -156,12 +161,13 @@ mod tests {
 
     #[test]
     fn schedule_starts_with_each_group_and_covers_all_faults() {
-        let all: BTreeSet<Group> = Group::ALL.into();
-        let without_disks: BTreeSet<Group> = [Group::Kill, Group::Pause, Group::Partition].into();
+        let all: BTreeSet<FaultGroup> = FaultGroup::ALL.into();
+        let without_disks: BTreeSet<FaultGroup> =
+            [FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition].into();
         for seed in 0..50 {
             for (groups, nodes, kinds) in [(&all, 5, 20), (&all, 3, 18), (&without_disks, 3, 13)] {
                 let (mut passes, mut dice) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
-                let pass: Vec<_> = (0..kinds).filter_map(|_| passes.draw(&mut dice)).collect();
+                let pass: Vec<_> = (0..kinds).filter_map(|_| passes.next_fault(&mut dice)).collect();
                 let first: BTreeSet<_> = pass.iter().take(groups.len()).map(|row| row.1).collect();
                 assert_eq!(first, *groups, "seed {seed}: {pass:?}");
                 let drawn: BTreeSet<_> = pass.iter().map(|row| row.0).collect();
@@ -173,8 +179,16 @@ mod tests {
     #[test]
     fn only_requested_faults_are_scheduled() {
         let mut dice = SeededRng::new(3);
-        let mut passes = FaultSchedule::new(&[Group::Pause].into(), 3);
-        assert!((0..20).all(|_| passes.draw(&mut dice).is_some_and(|row| row.1 == Group::Pause)));
-        assert!(FaultSchedule::new(&BTreeSet::new(), 3).draw(&mut dice).is_none());
+        let mut passes = FaultSchedule::new(&[FaultGroup::Pause].into(), 3);
+        assert!((0..20).all(|_| {
+            passes
+                .next_fault(&mut dice)
+                .is_some_and(|row| row.1 == FaultGroup::Pause)
+        }));
+        assert!(
+            FaultSchedule::new(&BTreeSet::new(), 3)
+                .next_fault(&mut dice)
+                .is_none()
+        );
     }
 }

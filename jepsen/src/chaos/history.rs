@@ -144,13 +144,13 @@ impl History {
         let order = self.order.fetch_add(1, Ordering::SeqCst);
         HistoryTimestamp {
             order,
-            micros: self.micros(),
+            micros: self.elapsed_micros(),
         }
     }
 
     /// Microseconds since the start of the run.
     #[must_use]
-    pub fn micros(&self) -> u64 {
+    pub fn elapsed_micros(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
@@ -171,13 +171,13 @@ impl History {
 
     /// Number of successful reads and writes.
     #[must_use]
-    pub fn successes(&self) -> usize {
+    pub fn success_count(&self) -> usize {
         self.counts.successes.load(Ordering::Relaxed)
     }
 
     /// Number of successful compare-and-set operations.
     #[must_use]
-    pub fn cas_successes(&self) -> usize {
+    pub fn cas_success_count(&self) -> usize {
         self.counts.compared.load(Ordering::Relaxed)
     }
 
@@ -198,7 +198,7 @@ impl History {
             name,
             broken,
             from,
-            to: self.micros(),
+            to: self.elapsed_micros(),
         };
         self.faults
             .lock()

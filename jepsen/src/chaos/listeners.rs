@@ -24,11 +24,11 @@ use tokio::time::{Instant, sleep};
 use super::clients::{Registers, content, data_id, value};
 use super::history::{ABSENT, Action, History, HistoryTimestamp, Operation, OperationResult};
 use crate::api::{Client, Outcome};
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
 
 /// Listeners per node that always use this node. One more listener uses a random node for each poll.
-const PER_NODE: usize = 1;
+const LISTENERS_PER_NODE: usize = 1;
 
 /// Time for which the server may hold a poll, the same as in SDKs.
 const POLL_HOLD_TIME: Duration = Duration::from_millis(29_500);
@@ -39,10 +39,10 @@ const LISTENER_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Pause after a poll that reported a change. Registers change all the time, and the servers also need time for other
 /// requests.
-const PAUSE_MS: (u64, u64) = (30, 100);
+const POLL_DELAY_MS: (u64, u64) = (30, 100);
 
 /// Pause after a failed poll.
-const FAILED_PAUSE: Duration = Duration::from_millis(100);
+const FAILED_POLL_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The values that a listener has cached, and the errors that it has found.
 #[derive(Debug, Default)]
@@ -82,7 +82,7 @@ impl Listeners {
         history: &Arc<History>,
     ) -> Self {
         let told = Arc::new(AtomicUsize::new(0));
-        let bound = (0..addresses.len() * PER_NODE).map(|number| Some(number % addresses.len()));
+        let bound = (0..addresses.len() * LISTENERS_PER_NODE).map(|number| Some(number % addresses.len()));
         let (mut tasks, mut notes) = (Vec::new(), Vec::new());
         for (number, bound) in bound.chain([None]).enumerate() {
             let listener = Listener {
@@ -110,38 +110,38 @@ impl Listeners {
         self.told.load(Ordering::Relaxed)
     }
 
-    /// Waits until every listener has these values. Reports the listeners that do not have them after `patience`, and
+    /// Waits until every listener has these values. Reports the listeners that do not have them after `timeout`, and
     /// all errors that listeners have found.
     pub async fn wait_for_convergence(
         self,
         last: &BTreeMap<u32, u32>,
-        patience: Duration,
+        timeout: Duration,
         report: &mut Report,
     ) {
-        let begun = Instant::now();
-        while begun.elapsed() < patience
+        let started = Instant::now();
+        while started.elapsed() < timeout
             && self
                 .notes
                 .iter()
                 .any(|notes| first_stale_register(notes, last).is_some())
         {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         for (number, notes) in self.notes.iter().enumerate() {
             if let Some((key, has)) = first_stale_register(notes, last) {
                 report.add_violation(format!(
                     "listener {number} was not notified of the last value of register {key} within {} s: it has \
                      {has:?}",
-                    patience.as_secs()
+                    timeout.as_secs()
                 ));
             }
             let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
             notes.wrong.iter().for_each(|wrong| report.add_violation(wrong));
         }
-        report.figure("change notifications to listeners", self.notification_count());
-        report.figure(
+        report.add_measurement("change notifications to listeners", self.notification_count());
+        report.add_measurement(
             "listeners received the final values after",
-            format!("{} ms", begun.elapsed().as_millis()),
+            format!("{} ms", started.elapsed().as_millis()),
         );
     }
 }
@@ -166,11 +166,16 @@ impl Drop for Listeners {
 impl Listener {
     async fn run(mut self) {
         loop {
-            let node = self.bound.unwrap_or_else(|| self.dice.below(self.clients.len()));
+            let node = self
+                .bound
+                .unwrap_or_else(|| self.dice.next_below(self.clients.len()));
             if self.poll(node).await {
-                sleep(Duration::from_millis(self.dice.between(PAUSE_MS.0, PAUSE_MS.1))).await;
+                sleep(Duration::from_millis(
+                    self.dice.next_in_range(POLL_DELAY_MS.0, POLL_DELAY_MS.1),
+                ))
+                .await;
             } else {
-                sleep(FAILED_PAUSE).await;
+                sleep(FAILED_POLL_BACKOFF).await;
             }
         }
     }
@@ -180,18 +185,18 @@ impl Listener {
         let has: Vec<(String, Option<String>)> = {
             let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
             let value = |key| notes.has.get(&key).copied().filter(|value| *value != ABSENT);
-            (0..self.registers.used())
+            (0..self.registers.used_count())
                 .map(|key| (data_id(key), value(key).map(content)))
                 .collect()
         };
         let polled = self.history.now();
         let has = has.iter().map(|(id, content)| (id.as_str(), content.as_deref()));
-        let told = match self.clients[node].poll(has, POLL_HOLD_TIME).await {
-            Outcome::Done(told) => told,
+        let reported = match self.clients[node].poll(has, POLL_HOLD_TIME).await {
+            Outcome::Done(reported) => reported,
             Outcome::Refused(_) | Outcome::Unknown(_) => return false,
         };
-        for id in told {
-            match (0..self.registers.used()).find(|key| data_id(*key) == id) {
+        for id in reported {
+            match (0..self.registers.used_count()).find(|key| data_id(*key) == id) {
                 Some(key) => self.read(node, key, polled).await,
                 None => self.record_error(format!("was notified of {id}, which it does not listen to")),
             }
@@ -201,13 +206,13 @@ impl Listener {
 
     async fn read(&mut self, node: usize, key: u32, polled: HistoryTimestamp) {
         let client = &mut self.clients[node];
-        let connections = client.connections();
+        let connections = client.connection_count();
         let Outcome::Done(found) = client.get(&data_id(key), false).await else {
             return;
         };
         let returned = self.history.now();
         let found = found.map_or(ABSENT, |found| value(&found).unwrap_or(u32::MAX));
-        let on_one_connection = self.clients[node].connections() == connections;
+        let on_one_connection = self.clients[node].connection_count() == connections;
         let had = self
             .notes
             .lock()

@@ -7,7 +7,7 @@ use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep_until};
 
 use super::disks::Disks;
-use super::faults::{Fault, FaultSchedule, Group};
+use super::faults::{Fault, FaultGroup, FaultSchedule};
 use super::history::{History, Outage};
 use super::network::Network;
 use crate::cluster::Cluster;
@@ -15,7 +15,7 @@ use crate::node::Node;
 use crate::verdict::log_progress;
 
 /// Interval between the starts of two faults, in milliseconds.
-const GAP_MS: (u64, u64) = (1500, 4500);
+const FAULT_INTERVAL_MS: (u64, u64) = (1500, 4500);
 
 /// Duration of a fault, in milliseconds. It can exceed the interval between faults, so faults overlap.
 const FAULT_DURATION_MS: (u64, u64) = (800, 5000);
@@ -47,7 +47,7 @@ pub struct FaultTargets<'a> {
 
 /// The action that heals a fault.
 #[derive(Debug)]
-enum Undo {
+enum HealAction {
     Start(Vec<usize>),
     /// The node was sent SIGTERM while it had this PID. That process must exit, and then the node is restarted.
     StartAfterEnd(usize, Option<u32>),
@@ -57,10 +57,10 @@ enum Undo {
     MakeRoom(Vec<usize>),
 }
 
-impl Undo {
+impl HealAction {
     /// Returns the components that are unavailable during the fault. A nearly full disk makes nothing unavailable to
     /// other nodes.
-    fn broken(&self) -> Vec<Outage> {
+    fn outages(&self) -> Vec<Outage> {
         match self {
             Self::Start(places) | Self::PowerOn(places) => {
                 places.iter().map(|place| Outage::Dead(*place)).collect()
@@ -80,25 +80,25 @@ struct ActiveFault {
     /// Start time, in microseconds since the start of the history.
     from: u64,
     until: Instant,
-    undo: Undo,
+    undo: HealAction,
 }
 
 /// Injects faults chosen by a seed.
 #[derive(Debug)]
 pub struct Nemesis {
     dice: SeededRng,
-    groups: BTreeSet<Group>,
+    groups: BTreeSet<FaultGroup>,
     passes: FaultSchedule,
     active: Vec<ActiveFault>,
     /// Number of faults of each group so far.
-    done: BTreeMap<Group, usize>,
+    done: BTreeMap<FaultGroup, usize>,
 }
 
 impl Nemesis {
     /// Creates a nemesis for these groups of faults and this number of nodes.
     #[must_use]
-    pub fn new(seed: u64, groups: &[Group], nodes: usize) -> Self {
-        let groups: BTreeSet<Group> = groups.iter().copied().collect();
+    pub fn new(seed: u64, groups: &[FaultGroup], nodes: usize) -> Self {
+        let groups: BTreeSet<FaultGroup> = groups.iter().copied().collect();
         Self {
             dice: SeededRng::new(seed),
             passes: FaultSchedule::new(&groups, nodes),
@@ -111,9 +111,10 @@ impl Nemesis {
     /// Returns the requested groups that have not occurred. A full disk counts only if it caused a write to be
     /// rejected.
     #[must_use]
-    pub fn missing(&self, history: &History) -> Vec<Group> {
-        let happened = |group: &Group| {
-            self.done.contains_key(group) && (*group != Group::Disk || history.disk_full_rejections() > 0)
+    pub fn missing_fault_groups(&self, history: &History) -> Vec<FaultGroup> {
+        let happened = |group: &FaultGroup| {
+            self.done.contains_key(group)
+                && (*group != FaultGroup::Disk || history.disk_full_rejections() > 0)
         };
         self.groups
             .iter()
@@ -124,7 +125,7 @@ impl Nemesis {
 
     /// Number of faults of each group so far.
     #[must_use]
-    pub fn done(&self) -> &BTreeMap<Group, usize> {
+    pub fn fault_counts(&self) -> &BTreeMap<FaultGroup, usize> {
         &self.done
     }
 
@@ -137,14 +138,17 @@ impl Nemesis {
         latest: Instant,
     ) -> anyhow::Result<()> {
         let mut next = Instant::now() + WARM_UP;
-        while next < end || (next < latest && !self.missing(ground.history).is_empty()) {
+        while next < end || (next < latest && !self.missing_fault_groups(ground.history).is_empty()) {
             let first_end = self.active.iter().map(|active| active.until).min();
             sleep_until(first_end.map_or(next, |until| until.min(next))).await;
             let now = Instant::now();
             self.heal_fault(ground, |active| active.until <= now).await?;
             if now >= next {
                 self.inject_next_fault(ground).await?;
-                next = Instant::now() + Duration::from_millis(self.dice.between(GAP_MS.0, GAP_MS.1));
+                next = Instant::now()
+                    + Duration::from_millis(
+                        self.dice.next_in_range(FAULT_INTERVAL_MS.0, FAULT_INTERVAL_MS.1),
+                    );
             }
         }
         sleep_until(end).await;
@@ -152,57 +156,63 @@ impl Nemesis {
     }
 
     async fn inject_next_fault(&mut self, ground: &mut FaultTargets<'_>) -> anyhow::Result<()> {
-        let Some((fault, group, name, _)) = self.passes.draw(&mut self.dice) else {
+        let Some((fault, group, name, _)) = self.passes.next_fault(&mut self.dice) else {
             return Ok(());
         };
         let count = ground.cluster.nodes.len();
         let leader = match ground.cluster.leader().await {
             Some(leader) => leader,
-            None => self.dice.below(count),
+            None => self.dice.next_below(count),
         };
-        let follower = (leader + 1 + self.dice.below(count - 1)) % count;
-        let from = ground.history.micros();
+        let follower = (leader + 1 + self.dice.next_below(count - 1)) % count;
+        let from = ground.history.elapsed_micros();
         let (whom, undo) = match group {
-            Group::Partition => {
-                let (whom, links) = links(fault, leader, follower, count);
+            FaultGroup::Partition => {
+                let (whom, links) = partition_links(fault, leader, follower, count);
                 for (from, to) in &links {
                     ground.network.cut(*from, *to)?;
                 }
-                (whom, Undo::Heal(links))
+                (whom, HealAction::Heal(links))
             }
-            Group::Kill => kill(fault, leader, follower, ground)?,
-            Group::Pause => {
+            FaultGroup::Kill => kill(fault, leader, follower, ground)?,
+            FaultGroup::Pause => {
                 let whom = if fault == Fault::PauseLeader {
                     leader
                 } else {
                     follower
                 };
                 ground.cluster.nodes[whom].pause()?;
-                (whom, Undo::Resume(whom))
+                (whom, HealAction::Resume(whom))
             }
-            Group::Power => {
+            FaultGroup::Power => {
                 let places = affected_nodes(fault, leader, follower, count);
                 let processes_first = self.dice.chance(50);
-                ground.disks.cut(ground.cluster, &places, processes_first).await?;
-                (places[0], Undo::PowerOn(places))
+                ground
+                    .disks
+                    .cut_power(ground.cluster, &places, processes_first)
+                    .await?;
+                (places[0], HealAction::PowerOn(places))
             }
-            Group::Disk => {
+            FaultGroup::Disk => {
                 let places = affected_nodes(fault, leader, follower, count);
-                let left_bytes = REMAINING_FREE_BYTES[self.dice.below(REMAINING_FREE_BYTES.len())];
+                let left_bytes = REMAINING_FREE_BYTES[self.dice.next_below(REMAINING_FREE_BYTES.len())];
                 ground.disks.fill(&places, left_bytes)?;
-                (places[0], Undo::MakeRoom(places))
+                (places[0], HealAction::MakeRoom(places))
             }
         };
         let name = format!("{name} (node {})", whom + 1);
-        log_progress(format!("{:>7.2} s  {name}", ground.history.micros() as f64 / 1e6));
+        log_progress(format!(
+            "{:>7.2} s  {name}",
+            ground.history.elapsed_micros() as f64 / 1e6
+        ));
         *self.done.entry(group).or_insert(0) += 1;
-        let longer = if group == Group::Disk {
+        let longer = if group == FaultGroup::Disk {
             DISK_FULL_EXTRA_MS
         } else {
             0
         };
         let lasts =
-            Duration::from_millis(longer + self.dice.between(FAULT_DURATION_MS.0, FAULT_DURATION_MS.1));
+            Duration::from_millis(longer + self.dice.next_in_range(FAULT_DURATION_MS.0, FAULT_DURATION_MS.1));
         self.active.push(ActiveFault {
             name,
             from,
@@ -220,9 +230,9 @@ impl Nemesis {
         let (over, active): (Vec<ActiveFault>, Vec<ActiveFault>) = self.active.drain(..).partition(which);
         self.active = active;
         for ActiveFault { name, from, undo, .. } in over {
-            let broken = undo.broken();
+            let broken = undo.outages();
             match undo {
-                Undo::StartAfterEnd(place, pid) => {
+                HealAction::StartAfterEnd(place, pid) => {
                     let node = &mut ground.cluster.nodes[place];
                     // Another fault may have killed the process meanwhile, and the node may have been started again.
                     if node.is_running() && node.pid() == pid {
@@ -235,21 +245,21 @@ impl Nemesis {
                             "node {id} did not exit within {seconds} s of SIGTERM"
                         );
                     }
-                    start(ground, &[place])?;
+                    start_nodes(ground, &[place])?;
                 }
-                Undo::Start(places) => start(ground, &places)?,
-                Undo::Resume(place) => ground.cluster.nodes[place].resume()?,
-                Undo::Heal(links) => links
+                HealAction::Start(places) => start_nodes(ground, &places)?,
+                HealAction::Resume(place) => ground.cluster.nodes[place].resume()?,
+                HealAction::Heal(links) => links
                     .into_iter()
                     .try_for_each(|(from, to)| ground.network.heal(from, to))?,
-                Undo::PowerOn(places) => {
+                HealAction::PowerOn(places) => {
                     ground.disks.power_on(&places)?;
-                    start(ground, &places)?;
+                    start_nodes(ground, &places)?;
                 }
-                Undo::MakeRoom(places) => {
+                HealAction::MakeRoom(places) => {
                     ground.disks.free_space(&places)?;
                     // A server may have stopped because its disk was full. An operator would start it again.
-                    start(ground, &places)?;
+                    start_nodes(ground, &places)?;
                 }
             }
             ground.history.record_fault(name, broken, from);
@@ -260,10 +270,10 @@ impl Nemesis {
 
 /// Starts each of these nodes that is not running. A node whose disk has no power is started when the power is
 /// restored.
-fn start(ground: &mut FaultTargets<'_>, places: &[usize]) -> anyhow::Result<()> {
+fn start_nodes(ground: &mut FaultTargets<'_>, places: &[usize]) -> anyhow::Result<()> {
     for place in places {
         let node = &mut ground.cluster.nodes[*place];
-        if !node.is_running() && ground.disks.is_on(*place) {
+        if !node.is_running() && ground.disks.has_power(*place) {
             node.start()?;
         }
     }
@@ -277,15 +287,15 @@ fn kill(
     leader: usize,
     follower: usize,
     ground: &mut FaultTargets<'_>,
-) -> anyhow::Result<(usize, Undo)> {
+) -> anyhow::Result<(usize, HealAction)> {
     if fault == Fault::Terminate {
         let node = &mut ground.cluster.nodes[leader];
         node.send_sigterm()?;
-        return Ok((leader, Undo::StartAfterEnd(leader, node.pid())));
+        return Ok((leader, HealAction::StartAfterEnd(leader, node.pid())));
     }
     let places = affected_nodes(fault, leader, follower, ground.cluster.nodes.len());
     ground.cluster.kill(&places)?;
-    Ok((places[0], Undo::Start(places)))
+    Ok((places[0], HealAction::Start(places)))
 }
 
 /// Nodes affected by a fault. The fault is named after the first one.
@@ -300,7 +310,12 @@ fn affected_nodes(fault: Fault, leader: usize, follower: usize, count: usize) ->
 }
 
 /// The node after which a partition is named, and the directions that are cut.
-fn links(fault: Fault, leader: usize, follower: usize, count: usize) -> (usize, Vec<(usize, usize)>) {
+fn partition_links(
+    fault: Fault,
+    leader: usize,
+    follower: usize,
+    count: usize,
+) -> (usize, Vec<(usize, usize)>) {
     let all = || (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
     let cut_where = |cut: &dyn Fn(usize, usize) -> bool| {
         all()
@@ -339,7 +354,7 @@ mod tests {
 
     #[test]
     fn partitions_cut_expected_links() {
-        let cuts = |fault, count| links(fault, 1, 2, count).1;
+        let cuts = |fault, count| partition_links(fault, 1, 2, count).1;
         assert_eq!(cuts(Fault::IsolateLeader, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
         assert_eq!(cuts(Fault::MuteLeader, 3), [(1, 0), (1, 2)]);
         assert_eq!(cuts(Fault::DeafOne, 3), [(0, 2), (1, 2)]);
@@ -353,7 +368,7 @@ mod tests {
 
     #[test]
     fn all_groups_are_missing_before_first_fault() {
-        let nemesis = Nemesis::new(1, &Group::ALL, 3);
-        assert_eq!(nemesis.missing(&History::begin()), Group::ALL);
+        let nemesis = Nemesis::new(1, &FaultGroup::ALL, 3);
+        assert_eq!(nemesis.missing_fault_groups(&History::begin()), FaultGroup::ALL);
     }
 }

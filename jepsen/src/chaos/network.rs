@@ -20,21 +20,21 @@ use loadtest::process::{Child, Program};
 
 use super::partition_proxy::PartitionProxy;
 use crate::disk::run_to_completion;
-use crate::node::Spec;
+use crate::node::NodeSpec;
 
 /// Environment variable that is set if the harness runs inside its own network namespace.
 const INSIDE_NAMESPACE_VAR: &str = "JEPSEN_INSIDE_NAMESPACE";
 
 /// Cluster secret for runs with namespaces. It is needed because the nodes do not reach each other over loopback
 /// there.
-const TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
+const CLUSTER_TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
 
 /// An unused MAC address.
 const UNUSED_MAC_ADDRESS: &str = "02:00:00:00:00:01";
 
 /// How partitions are simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Kind {
+pub enum PartitionMethod {
     /// Use network namespaces if they can be created, otherwise TCP proxies.
     Auto,
     /// Network namespaces on a bridge.
@@ -62,13 +62,13 @@ enum Links {
 
 /// If namespaces are requested and allowed, re-executes the command inside one and does not return. Otherwise returns
 /// the method to use.
-pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
-    if kind == Kind::Cutter {
-        return Ok(Kind::Cutter);
+pub fn enter_network_namespace(kind: PartitionMethod) -> anyhow::Result<PartitionMethod> {
+    if kind == PartitionMethod::Cutter {
+        return Ok(PartitionMethod::Cutter);
     }
     if std::env::var_os(INSIDE_NAMESPACE_VAR).is_some() {
-        ip(&["link", "set", "lo", "up"])?;
-        return Ok(Kind::Namespaces);
+        run_ip_command(&["link", "set", "lo", "up"])?;
+        return Ok(PartitionMethod::Namespaces);
     }
     // Root may also mount disks. A separate mount namespace ensures that they are unmounted when the harness exits, for
     // any reason.
@@ -91,20 +91,26 @@ pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
         return Err(error).context("failed to re-execute inside a network namespace");
     }
     anyhow::ensure!(
-        kind == Kind::Auto,
+        kind == PartitionMethod::Auto,
         "not permitted to create network namespaces (unshare {options})"
     );
-    Ok(Kind::Cutter)
+    Ok(PartitionMethod::Cutter)
 }
 
 impl Network {
     /// Creates the network and changes the specs of the nodes to use it.
-    pub async fn create(kind: Kind, specs: &mut [Spec], directory: &Path) -> anyhow::Result<Self> {
+    pub async fn create(
+        kind: PartitionMethod,
+        specs: &mut [NodeSpec],
+        directory: &Path,
+    ) -> anyhow::Result<Self> {
         let links = match kind {
-            Kind::Namespaces => Links::Namespaces {
+            PartitionMethod::Namespaces => Links::Namespaces {
                 holders: create_namespaces(specs, directory)?,
             },
-            Kind::Auto | Kind::Cutter => Links::Cutter(PartitionProxy::start(specs).await?),
+            PartitionMethod::Auto | PartitionMethod::Cutter => {
+                Links::Cutter(PartitionProxy::start(specs).await?)
+            }
         };
         let founder = specs[0].advertised.clone();
         specs
@@ -131,7 +137,7 @@ impl Network {
         let count = self.cuts.entry((from, to)).or_insert(0);
         *count += 1;
         if *count == 1 {
-            self.set(from, to, true)
+            self.set_link_cut(from, to, true)
         } else {
             Ok(())
         }
@@ -145,16 +151,16 @@ impl Network {
         *count -= 1;
         if *count == 0 {
             self.cuts.remove(&(from, to));
-            return self.set(from, to, false);
+            return self.set_link_cut(from, to, false);
         }
         Ok(())
     }
 
-    fn set(&self, from: usize, to: usize, cut: bool) -> anyhow::Result<()> {
+    fn set_link_cut(&self, from: usize, to: usize, cut: bool) -> anyhow::Result<()> {
         match &self.links {
-            Links::Cutter(cutter) => cutter.set(from, to, cut),
+            Links::Cutter(cutter) => cutter.set_link_cut(from, to, cut),
             Links::Namespaces { holders } => {
-                let target = host(to).to_string();
+                let target = node_address(to).to_string();
                 let words: &[&str] = if cut {
                     &[
                         "neigh",
@@ -191,27 +197,27 @@ impl Drop for Network {
             // process, so the links are deleted by name. Links of a namespace that has already disappeared no longer
             // exist.
             for place in 0..holders.len() {
-                let _ = ip(&["link", "del", &link(place)]);
+                let _ = run_ip_command(&["link", "del", &link_name(place)]);
             }
-            let _ = ip(&["link", "del", "jepsen"]);
+            let _ = run_ip_command(&["link", "del", "jepsen"]);
         }
     }
 }
 
 /// Name of the bridge's end of a node's link.
-fn link(place: usize) -> String {
+fn link_name(place: usize) -> String {
     format!("node{}", place + 1)
 }
 
 /// Address of a node on the bridge.
-fn host(place: usize) -> IpAddr {
+fn node_address(place: usize) -> IpAddr {
     IpAddr::from([10, 77, 0, u8::try_from(place + 1).unwrap_or(u8::MAX)])
 }
 
-fn create_namespaces(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Vec<Child>> {
-    ip(&["link", "add", "jepsen", "type", "bridge"])?;
-    ip(&["addr", "add", "10.77.0.254/24", "dev", "jepsen"])?;
-    ip(&["link", "set", "jepsen", "up"])?;
+fn create_namespaces(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result<Vec<Child>> {
+    run_ip_command(&["link", "add", "jepsen", "type", "bridge"])?;
+    run_ip_command(&["addr", "add", "10.77.0.254/24", "dev", "jepsen"])?;
+    run_ip_command(&["link", "set", "jepsen", "up"])?;
     let mut holders = Vec::new();
     for (place, spec) in specs.iter_mut().enumerate() {
         let holder = Program {
@@ -223,23 +229,19 @@ fn create_namespaces(specs: &mut [Spec], directory: &Path) -> anyhow::Result<Vec
         };
         let holder = holder.start()?;
         wait_for_namespace(holder.pid())?;
-        let (link, pid, host) = (link(place), holder.pid().to_string(), host(place));
-        ip(&[
+        let (link, pid, host) = (link_name(place), holder.pid().to_string(), node_address(place));
+        run_ip_command(&[
             "link", "add", &link, "type", "veth", "peer", "name", "eth0", "netns", &pid,
         ])?;
-        ip(&["link", "set", &link, "master", "jepsen", "up"])?;
+        run_ip_command(&["link", "set", &link, "master", "jepsen", "up"])?;
         run_in_namespace(&holder, &["addr", "add", &format!("{host}/24"), "dev", "eth0"])?;
         run_in_namespace(&holder, &["link", "set", "eth0", "up"])?;
         run_in_namespace(&holder, &["link", "set", "lo", "up"])?;
         spec.host = host;
         spec.advertised = format!("{host}:{}", spec.grpc);
-        spec.wrapper = vec![
-            "nsenter".into(),
-            network_namespace_of(&holder).into(),
-            "--".into(),
-        ];
+        spec.wrapper = vec!["nsenter".into(), nsenter_net_option(&holder).into(), "--".into()];
         spec.extra
-            .push(("RNACOS_CLUSTER_TOKEN".to_owned(), TOKEN.to_owned()));
+            .push(("RNACOS_CLUSTER_TOKEN".to_owned(), CLUSTER_TOKEN.to_owned()));
         holders.push(holder);
     }
     Ok(holders)
@@ -259,19 +261,19 @@ fn wait_for_namespace(pid: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn network_namespace_of(holder: &Child) -> String {
+fn nsenter_net_option(holder: &Child) -> String {
     format!("--net=/proc/{}/ns/net", holder.pid())
 }
 
 fn run_in_namespace(holder: &Child, words: &[&str]) -> anyhow::Result<()> {
     run_to_completion(
         Command::new("nsenter")
-            .arg(network_namespace_of(holder))
+            .arg(nsenter_net_option(holder))
             .arg("ip")
             .args(words),
     )
 }
 
-fn ip(words: &[&str]) -> anyhow::Result<()> {
+fn run_ip_command(words: &[&str]) -> anyhow::Result<()> {
     run_to_completion(Command::new("ip").args(words))
 }

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use crate::node::Spec;
+use crate::node::NodeSpec;
 
 /// Maximum number of bytes forwarded per chunk.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -45,7 +45,7 @@ struct Shared {
 
 impl PartitionProxy {
     /// Starts a proxy for each node, and makes the node advertise its address.
-    pub async fn start(specs: &mut [Spec]) -> anyhow::Result<Self> {
+    pub async fn start(specs: &mut [NodeSpec]) -> anyhow::Result<Self> {
         let (cut, _) = watch::channel(HashSet::new());
         let shared = Arc::new(Shared {
             cut,
@@ -64,7 +64,7 @@ impl PartitionProxy {
     }
 
     /// Cuts or heals one direction.
-    pub fn set(&self, from: usize, to: usize, cut: bool) {
+    pub fn set_link_cut(&self, from: usize, to: usize, cut: bool) {
         self.shared.cut.send_modify(|all| {
             if cut {
                 all.insert((from, to));
@@ -113,7 +113,7 @@ async fn proxy_connection(
 ) {
     let pids = shared.pids.lock().unwrap_or_else(PoisonError::into_inner).clone();
     // Connections from other processes are never cut, such as those of tools, or of the first node to itself.
-    let from = node_index_of(dialler, &pids).unwrap_or(to);
+    let from = find_connecting_node(dialler, &pids).unwrap_or(to);
     let Ok(back) = TcpStream::connect(behind).await else {
         return;
     };
@@ -150,8 +150,8 @@ async fn forward_one_way(
 }
 
 /// Finds the node whose process has the local socket with this address.
-fn node_index_of(dialler: SocketAddr, pids: &[Option<u32>]) -> Option<usize> {
-    let inode = inode_of(dialler).ok().flatten()?;
+fn find_connecting_node(dialler: SocketAddr, pids: &[Option<u32>]) -> Option<usize> {
+    let inode = find_socket_inode(dialler).ok().flatten()?;
     let name = format!("socket:[{inode}]");
     pids.iter()
         .position(|pid| pid.is_some_and(|pid| process_owns_socket(pid, &name).unwrap_or(false)))
@@ -159,7 +159,7 @@ fn node_index_of(dialler: SocketAddr, pids: &[Option<u32>]) -> Option<usize> {
 
 /// Finds the inode of the socket with this local IPv4 address in `/proc/net/tcp`. Column 2 has the local address as
 /// little-endian hexadecimal digits, column 10 the inode.
-fn inode_of(address: SocketAddr) -> io::Result<Option<String>> {
+fn find_socket_inode(address: SocketAddr) -> io::Result<Option<String>> {
     let SocketAddr::V4(address) = address else {
         return Ok(None);
     };
@@ -190,15 +190,15 @@ fn process_owns_socket(pid: u32, name: &str) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use loadtest::process::Scratch;
+    use loadtest::process::ScratchDir;
     use tokio::time::timeout;
 
     /// One direction is cut, and the other stays open. The retained data arrives after healing.
     #[tokio::test]
     async fn one_way_cut_buffers_data_until_healed() {
         let behind = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("listen");
-        let scratch = Scratch::new(None, "jepsen-cutter").expect("scratch");
-        let mut spec = Spec::standalone("x".into(), 1, 20000, scratch.path().join("n")).expect("spec");
+        let scratch = ScratchDir::new(None, "jepsen-cutter").expect("scratch");
+        let mut spec = NodeSpec::standalone("x".into(), 1, 20000, scratch.path().join("n")).expect("spec");
         spec.grpc = behind.local_addr().expect("bound").port();
         let mut specs = [spec.clone(), spec];
         let cutter = PartitionProxy::start(&mut specs).await.expect("proxies");
@@ -210,7 +210,7 @@ mod tests {
 
         dialled.write_all(b"a").await.expect("write");
         accepted.read_exact(&mut byte).await.expect("carried");
-        cutter.set(0, 1, true);
+        cutter.set_link_cut(0, 1, true);
         dialled.write_all(b"b").await.expect("write");
         accepted.write_all(b"c").await.expect("write");
         dialled
@@ -224,7 +224,7 @@ mod tests {
                 .is_err(),
             "cut"
         );
-        cutter.set(0, 1, false);
+        cutter.set_link_cut(0, 1, false);
         accepted.read_exact(&mut byte).await.expect("held bytes arrive");
         assert_eq!(byte, *b"b");
     }

@@ -8,7 +8,7 @@ use super::history::{Action, FaultSpan, Operation, OperationResult};
 
 /// Template of the page. It draws on a canvas, because a run has tens of thousands of operations. The wheel zooms,
 /// dragging moves, and pointing at an operation shows its details. The page loads nothing from other sites.
-const PAGE: &str = include_str!("timeline.html");
+const PAGE_TEMPLATE: &str = include_str!("timeline.html");
 
 /// Placeholder for the data.
 const DATA_PLACEHOLDER: &str = "/*DATA*/null";
@@ -22,16 +22,16 @@ pub fn write(
 ) -> io::Result<()> {
     let data = json!({
         "title": title,
-        "operations": operations.iter().map(row).collect::<Vec<_>>(),
+        "operations": operations.iter().map(operation_row).collect::<Vec<_>>(),
         "faults": faults,
     });
     // A `<` in the data could end the script early.
     let data = data.to_string().replace('<', "\\u003c");
-    out.write_all(PAGE.replacen(DATA_PLACEHOLDER, &data, 1).as_bytes())
+    out.write_all(PAGE_TEMPLATE.replacen(DATA_PLACEHOLDER, &data, 1).as_bytes())
 }
 
 /// Returns the client, node, start time, end time, outcome class and description of an operation.
-fn row(operation: &Operation) -> Value {
+fn operation_row(operation: &Operation) -> Value {
     let Operation {
         client,
         node,

@@ -8,15 +8,15 @@ use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
-use crate::image::{Content, Image, is_table};
+use crate::image::{Content, DataDirImage, is_table};
 use crate::strace::Call;
 
 /// Names of stray files: one left by NFS, and one left by a user.
-const STRAYS: [&str; 2] = [".nfs0001", "notes.txt"];
+const STRAY_FILE_NAMES: [&str; 2] = [".nfs0001", "notes.txt"];
 
 /// System calls into which no errors are injected. Linux closes a file even if `close` reports an error, which strace
 /// cannot simulate. In debug builds, the Rust standard library calls `fcntl` as a check before `close`.
-const NEVER_FAIL: [&str; 2] = ["close", "fcntl"];
+const EXCLUDED_SYSCALLS: [&str; 2] = ["close", "fcntl"];
 
 /// An OS error: its name and its message.
 pub type Errno = (&'static str, &'static str);
@@ -25,7 +25,7 @@ pub type Errno = (&'static str, &'static str);
 pub const EACCES: Errno = ("EACCES", "Permission denied");
 
 /// The errors that are injected into each system call, one at a time.
-pub const ERRORS: [Errno; 4] = [
+pub const INJECTED_ERRORS: [Errno; 4] = [
     ("EIO", "Input/output error"),
     ("ENOSPC", "No space left on device"),
     ("EMFILE", "Too many open files"),
@@ -120,12 +120,12 @@ impl fmt::Display for Case {
 impl Corruption {
     /// Corrupts the file `path` in the image. The same seed and path always select the same relative offset in the
     /// file.
-    pub fn apply(self, image: &mut Image, path: &Path, seed: u64) {
+    pub fn apply(self, image: &mut DataDirImage, path: &Path, seed: u64) {
         let Some(mut content) = image.files.remove(path) else {
             return;
         };
-        let mut dice = rng_for(&path.to_string_lossy(), seed);
-        let anywhere = content.used.len() * dice.below(1 << 16) / (1 << 16);
+        let mut dice = case_rng(&path.to_string_lossy(), seed);
+        let anywhere = content.used.len() * dice.next_below(1 << 16) / (1 << 16);
         let flipped = match self {
             Self::Missing => return,
             Self::Empty | Self::Cut => {
@@ -139,7 +139,7 @@ impl Corruption {
             Self::Audit => middle_occurrence(AUDIT_TEXT, &content).map(|(_, at)| at),
         };
         if let Some(byte) = flipped.and_then(|at| content.used.get_mut(at)) {
-            *byte ^= 1 << dice.below(8);
+            *byte ^= 1 << dice.next_below(8);
         }
         image.files.insert(path.to_owned(), content);
     }
@@ -154,7 +154,7 @@ fn middle_occurrence(text: &str, content: &Content) -> Option<(usize, usize)> {
 
 /// Returns all possible faults for the files and directories of this image.
 #[must_use]
-pub fn file_faults(image: &Image) -> Vec<Fault> {
+pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (path, content) in &image.files {
         let used = content.used.len();
@@ -183,17 +183,17 @@ pub fn file_faults(image: &Image) -> Vec<Fault> {
     }
     for directory in &image.directories {
         faults.push(Fault::Unreadable(directory.clone()));
-        faults.extend(STRAYS.map(|name| Fault::Stray(directory.join(name))));
+        faults.extend(STRAY_FILE_NAMES.map(|name| Fault::Stray(directory.join(name))));
     }
     faults
 }
 
-/// Returns one fault for each combination of an error and a call that accesses `folder`.
+/// Returns one fault for each combination of an error and a call that accesses `dir`.
 ///
 /// A temporary file has a different name on each start, so strace cannot filter its calls by path. Its syncs are
 /// selected by their position among all syncs, and its rename by the new name. Its other calls are skipped.
 #[must_use]
-pub fn syscall_faults(calls: &[Call], folder: &Path) -> Vec<Fault> {
+pub fn syscall_faults(calls: &[Call], dir: &Path) -> Vec<Fault> {
     let is_temporary = |path: &Path| {
         path.file_name()
             .is_some_and(|name| name.to_string_lossy().starts_with(".tmp"))
@@ -202,7 +202,7 @@ pub fn syscall_faults(calls: &[Call], folder: &Path) -> Vec<Fault> {
     let mut places = BTreeSet::new();
     for call in calls
         .iter()
-        .filter(|call| !NEVER_FAIL.contains(&call.name.as_str()))
+        .filter(|call| !EXCLUDED_SYSCALLS.contains(&call.name.as_str()))
     {
         let mut place = |path: Option<PathBuf>| {
             let number = counts.entry((call.thread, &call.name, path.clone())).or_default();
@@ -215,7 +215,7 @@ pub fn syscall_faults(calls: &[Call], folder: &Path) -> Vec<Fault> {
         };
         let words = call.arguments.split(['"', '<', '>']);
         let paths: Vec<&Path> = words
-            .filter_map(|word| Path::new(word).strip_prefix(folder).ok())
+            .filter_map(|word| Path::new(word).strip_prefix(dir).ok())
             .collect();
         let among_all = place(None);
         let lasting = paths.iter().filter(|path| !is_temporary(path));
@@ -223,7 +223,7 @@ pub fn syscall_faults(calls: &[Call], folder: &Path) -> Vec<Fault> {
         let is_sync = call.name.ends_with("sync") && !paths.is_empty();
         places.extend(named.into_iter().next().or(is_sync.then_some(among_all)));
     }
-    let with_errors = |place: SyscallSite| ERRORS.map(|error| Fault::Failing(place.clone(), error));
+    let with_errors = |place: SyscallSite| INJECTED_ERRORS.map(|error| Fault::Failing(place.clone(), error));
     places.into_iter().flat_map(with_errors).collect()
 }
 
@@ -236,7 +236,7 @@ pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
             Fault::Failing(place, _) => u64::from(place.number),
             _ => 1,
         };
-        (rng_for(&case.to_string(), seed).next_u64() >> 32) * weight
+        (case_rng(&case.to_string(), seed).next_u64() >> 32) * weight
     };
     let mut drawn: Vec<(u64, Case)> = cases.into_iter().map(|case| (lot(&case), case)).collect();
     drawn.sort_by_key(|(lot, _)| *lot);
@@ -245,7 +245,7 @@ pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
     for (_, case) in drawn {
         let turn = turns.entry((case.shape, case.fault.kind())).or_default();
         *turn += 1;
-        let in_turn = rng_for(&format!("{}{}", case.shape, case.fault.kind()), seed).next_u64();
+        let in_turn = case_rng(&format!("{}{}", case.shape, case.fault.kind()), seed).next_u64();
         ordered.push(((*turn, in_turn), case));
     }
     ordered.sort_by_key(|(position, _)| *position);
@@ -253,7 +253,7 @@ pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
 }
 
 /// Returns an RNG that depends only on the seed and this name, so that a case behaves the same when it runs alone.
-fn rng_for(name: &str, seed: u64) -> SeededRng {
+fn case_rng(name: &str, seed: u64) -> SeededRng {
     let digest = Md5::digest(name.as_bytes());
     SeededRng::new(seed ^ digest.iter().fold(0, |sum, byte| (sum << 8) | u64::from(*byte)))
 }
@@ -326,7 +326,7 @@ mod tests {
             .collect();
         let wanted = "any:fsync:3 .:fsync:1 mark:fsync:1 mark:fsync:2 mark:openat:1 wal/current:rename:1";
         assert_eq!(places.join(" "), wanted);
-        assert_eq!(cases.len(), places.len() * ERRORS.len());
+        assert_eq!(cases.len(), places.len() * INJECTED_ERRORS.len());
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub struct Observation {
 #[derive(Debug, Clone)]
 pub struct StartAttempt {
     /// What the node served at the end.
-    pub served: Served,
+    pub served: ServedData,
     /// Whether the process exited.
     pub end: ProcessOutcome,
     /// Output of the server.
@@ -64,7 +64,7 @@ pub struct StartAttempt {
 
 /// The data that a node serves. The strings describe the first or last failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Served {
+pub enum ServedData {
     /// All configs, their history and the audit log. The node also accepts writes.
     Everything,
     /// All configs. Other requests get an error.
@@ -104,8 +104,10 @@ impl fmt::Display for StartAttempt {
         match (self.end, &self.served) {
             (ProcessOutcome::Ended(Some(code)), _) => write!(f, "exited with code {code}")?,
             (ProcessOutcome::Ended(None), _) => f.write_str("terminated by a signal")?,
-            (_, Served::Everything) => f.write_str("serves all data")?,
-            (_, Served::Configs(why) | Served::Nothing(why) | Served::Wrong(why)) => f.write_str(why)?,
+            (_, ServedData::Everything) => f.write_str("serves all data")?,
+            (_, ServedData::Configs(why) | ServedData::Nothing(why) | ServedData::Wrong(why)) => {
+                f.write_str(why)?
+            }
         }
         write!(f, "; output:{}", log_excerpt(&self.said))
     }
@@ -116,8 +118,8 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
     for start in &seen.starts {
         check_start(start)?;
     }
-    if let Some(said) = seen.others_ended.first() {
-        return Err(format!("another node exited; output:{}", log_excerpt(said)));
+    if let Some(output) = seen.others_ended.first() {
+        return Err(format!("another node exited; output:{}", log_excerpt(output)));
     }
     let (Some(first), Some(last)) = (seen.starts.first(), seen.starts.last()) else {
         return Err("the node was not started".to_owned());
@@ -152,7 +154,7 @@ fn check_start(start: &StartAttempt) -> Result<(), String> {
         return Err(format!("the node {}", lines.join(" ")));
     }
     match (start.end, &start.served) {
-        (_, Served::Wrong(what)) => Err(format!(
+        (_, ServedData::Wrong(what)) => Err(format!(
             "incorrect response: {what}; output:{}",
             log_excerpt(&start.said)
         )),
@@ -161,7 +163,7 @@ fn check_start(start: &StartAttempt) -> Result<(), String> {
             Err(format!("the node exited with code 0 instead of running: {start}"))
         }
         (ProcessOutcome::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
-        (ProcessOutcome::Runs, Served::Nothing(_)) => {
+        (ProcessOutcome::Runs, ServedData::Nothing(_)) => {
             Err(format!("the node neither serves requests nor exits: {start}"))
         }
         _ => Ok(()),
@@ -180,7 +182,7 @@ fn check_transient_fault(
             "nothing is corrupt, but {name} was quarantined in aside/: {first}"
         ));
     }
-    if next.end != ProcessOutcome::Runs || next.served != Served::Everything {
+    if next.end != ProcessOutcome::Runs || next.served != ServedData::Everything {
         return Err(format!(
             "the fault was removed, but the next start does not serve all data: {next}"
         ));
@@ -196,7 +198,7 @@ fn check_transient_fault(
 }
 
 fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str, String> {
-    if last.end != ProcessOutcome::Runs || last.served != Served::Everything {
+    if last.end != ProcessOutcome::Runs || last.served != ServedData::Everything {
         return Err(format!(
             "the member has not recovered at start {}: {last}",
             seen.starts.len()
@@ -258,35 +260,35 @@ fn check_single_node(
     }
     let is_named = seen.starts.iter().any(|start| reports_corruption(&start.said));
     match (&last.served, seen.damaged_table_stays) {
-        (Served::Everything, false) => Ok("served all data"),
+        (ServedData::Everything, false) => Ok("served all data"),
         _ if !is_named => Err(format!("the node does not report the corruption: {last}")),
         _ => Ok("served all configs and reported the corruption"),
     }
 }
 
 fn check_inspection(inspection: &Inspection) -> Result<(), String> {
-    let said = &inspection.said;
-    let wrong = if !inspection.has_ended || said.contains("panicked at") {
+    let output = &inspection.said;
+    let wrong = if !inspection.has_ended || output.contains("panicked at") {
         "panics or hangs".to_owned()
     } else if !inspection.lost.is_empty() {
         format!("deleted {:?}", inspection.lost)
-    } else if inspection.must_find && !reports_corruption(said) {
+    } else if inspection.must_find && !reports_corruption(output) {
         "does not detect the corrupt table".to_owned()
     } else {
         return Ok(());
     };
     Err(format!(
         "`rnacos recover inspect` {wrong}; output:{}",
-        log_excerpt(said)
+        log_excerpt(output)
     ))
 }
 
 /// Compares a response with the expected one. Returns `None` if they match, and `failed` for an error.
-pub fn compare(
+pub fn compare_response(
     question: &ExpectedResponse,
     answer: Outcome<Reply>,
-    failed: fn(String) -> Served,
-) -> Option<Served> {
+    failed: fn(String) -> ServedData,
+) -> Option<ServedData> {
     let target = &question.target;
     let shown = |reply: &Reply| {
         format!(
@@ -301,7 +303,9 @@ pub fn compare(
         Outcome::Done(reply) if reply.status >= 500 => Some(failed(format!("{target}: {}", shown(&reply)))),
         Outcome::Done(reply) => {
             let (found, wanted) = (shown(&reply), shown(&question.reply));
-            Some(Served::Wrong(format!("{target}: {found} instead of {wanted}")))
+            Some(ServedData::Wrong(format!(
+                "{target}: {found} instead of {wanted}"
+            )))
         }
         Outcome::Refused(why) | Outcome::Unknown(why) => Some(failed(format!("{target}: {why}"))),
     }
@@ -309,23 +313,24 @@ pub fn compare(
 
 /// Returns true if this output reports corruption.
 #[must_use]
-pub fn reports_corruption(said: &str) -> bool {
-    non_info_lines(said).any(|line| {
+pub fn reports_corruption(output: &str) -> bool {
+    non_info_lines(output).any(|line| {
         let line = line.to_lowercase();
         CORRUPTION_KEYWORDS.iter().any(|word| line.contains(word))
     })
 }
 
 /// Returns the output lines whose level is not INFO.
-fn non_info_lines(said: &str) -> impl Iterator<Item = &str> {
-    said.lines()
+fn non_info_lines(output: &str) -> impl Iterator<Item = &str> {
+    output
+        .lines()
         .filter(|line| !line.is_empty() && !line.contains(" INFO "))
 }
 
 /// Formats the last non-INFO lines, each on an indented line.
-fn log_excerpt(said: &str) -> String {
+fn log_excerpt(output: &str) -> String {
     const LINES: usize = 4;
-    let lines: Vec<&str> = non_info_lines(said).collect();
+    let lines: Vec<&str> = non_info_lines(output).collect();
     let last = &lines[lines.len().saturating_sub(LINES)..];
     last.iter().map(|line| format!("\n      {line:.600}")).collect()
 }

@@ -7,13 +7,13 @@ use std::path::Path;
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use loadtest::http::encode;
-use loadtest::run::CONFIGS;
+use loadtest::run::CONFIGS_PATH;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::image::{self, Image, is_journal, is_table};
-use crate::node::{POLL, Spec};
+use crate::image::{self, DataDirImage, is_journal, is_table};
+use crate::node::{NodeSpec, POLL_INTERVAL};
 
 /// A substring of old config versions that occurs in no current content.
 pub const HISTORY_TEXT: &str = "an-old-text";
@@ -28,13 +28,13 @@ const CONFIG_COUNT: usize = 5;
 const OLD_VERSION_BYTES: usize = 20_000;
 
 /// Number of small writes, whose audit rows fill several blocks.
-const AUDITED: usize = 200;
+const AUDITED_WRITES: usize = 200;
 
 /// Maximum number of megabytes to write until the log is compacted and has several journals.
 const MEGABYTES_MAX: usize = 250;
 
 /// Offset of the synced log index in each of the two slots of the sync mark (`docs/internals/storage-format.md`).
-const SYNCED_OFFSETS: [usize; 2] = [84, 4_096 + 84];
+const SYNCED_INDEX_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [
     // The audit log is part of the console API.
@@ -94,10 +94,10 @@ impl ExpectedResponse {
 #[derive(Debug)]
 pub struct Sample {
     /// The other nodes and their data directories.
-    pub others: Vec<(Spec, Image)>,
+    pub others: Vec<(NodeSpec, DataDirImage)>,
     /// The last node.
-    pub spec: Spec,
-    image: Image,
+    pub spec: NodeSpec,
+    image: DataDirImage,
     /// Requests for all configs, including a deleted one.
     pub configs: Vec<ExpectedResponse>,
     /// Requests for the history and the audit log.
@@ -106,7 +106,7 @@ pub struct Sample {
 
 impl Sample {
     /// Starts these nodes, writes data to them, and stops them.
-    pub async fn write(mut specs: Vec<Spec>, shape: SampleKind) -> anyhow::Result<Self> {
+    pub async fn write(mut specs: Vec<NodeSpec>, shape: SampleKind) -> anyhow::Result<Self> {
         for spec in &mut specs {
             spec.extra = SETTINGS.map(|(name, value)| (name.into(), value.into())).into();
         }
@@ -137,14 +137,14 @@ impl Sample {
             record_history_and_audit_responses(&mut client).await?,
         );
         if is_cut {
-            wait_for_mark(&mut client, &spec.data).await?;
+            wait_for_fsync_position(&mut client, &spec.data).await?;
             cluster.kill(&(0..cluster.nodes.len()).collect::<Vec<_>>())?;
         } else {
             stop(&mut cluster).await?;
         }
         let mut others = Vec::new();
         for node in cluster.nodes {
-            others.push((node.spec.clone(), Image::read(&node.spec.data)?));
+            others.push((node.spec.clone(), DataDirImage::read(&node.spec.data)?));
         }
         let (_, image) = others.pop().context("no node")?;
         Ok(Self {
@@ -158,7 +158,7 @@ impl Sample {
 
     /// The data directory of the last node.
     #[must_use]
-    pub fn image(&self) -> &Image {
+    pub fn image(&self) -> &DataDirImage {
         &self.image
     }
 }
@@ -187,7 +187,7 @@ fn key(number: usize) -> String {
 }
 
 fn config_target(key: &str) -> String {
-    format!("{CONFIGS}?{}", encode(&[("dataId", key), ("group", GROUP)]))
+    format!("{CONFIGS_PATH}?{}", encode(&[("dataId", key), ("group", GROUP)]))
 }
 
 /// Publishes a config. Retries if it is rejected, since a busy machine can cause an election.
@@ -198,7 +198,7 @@ async fn publish(client: &mut Client, key: &str, content: &str) -> anyhow::Resul
             Outcome::Done(()) => return Ok(()),
             failed => anyhow::ensure!(Instant::now() < deadline, "failed to publish {key}: {failed:?}"),
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -213,50 +213,50 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
         }
     }
     let long_key = format!("sample.{}", "a".repeat(200));
-    for version in 0..AUDITED {
+    for version in 0..AUDITED_WRITES {
         publish(client, &long_key, &version.to_string()).await?;
     }
     Ok(())
 }
 
 /// Waits for the log to flush a table, which it does after ten seconds without writes.
-async fn wait_for_log_table(folder: &Path) -> anyhow::Result<()> {
+async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     // Keyspace 0 is the list of keyspaces, which always has tables.
     let has_entries = |path: &Path| is_table(path) && !path.starts_with("keyspaces/0");
-    while image::count(folder, "wal", has_entries)? == 0 {
+    while image::count_files(dir, "wal", has_entries)? == 0 {
         anyhow::ensure!(
             Instant::now() < deadline,
             "the log of an idle node was not flushed to a table"
         );
-        sleep(POLL * 10).await;
+        sleep(POLL_INTERVAL * 10).await;
     }
     Ok(())
 }
 
 /// Waits until the recorded fsync position has caught up with the log. Only then can corruption be distinguished from
 /// an interrupted write.
-async fn wait_for_mark(client: &mut Client, folder: &Path) -> anyhow::Result<()> {
+async fn wait_for_fsync_position(client: &mut Client, dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     loop {
         let last = client.metric("rnacos_raft_last_index").await;
-        let mark = std::fs::read(folder.join("mark"))?;
+        let mark = std::fs::read(dir.join("mark"))?;
         let synced = |offset: usize| {
             let index = u64::from_le_bytes(*mark.get(offset..)?.first_chunk()?);
             u32::try_from(index).ok().map(f64::from)
         };
-        if last.is_some() && SYNCED_OFFSETS.map(synced).contains(&last) {
+        if last.is_some() && SYNCED_INDEX_OFFSETS.map(synced).contains(&last) {
             return Ok(());
         }
         anyhow::ensure!(
             Instant::now() < deadline,
             "the mark has not reached entry {last:?}"
         );
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn write_until_compacted(client: &mut Client, folder: &Path) -> anyhow::Result<()> {
+async fn write_until_compacted(client: &mut Client, dir: &Path) -> anyhow::Result<()> {
     let filler = "x".repeat(1_000_000);
     let mut is_cut = false;
     for version in 0..MEGABYTES_MAX {
@@ -265,7 +265,7 @@ async fn write_until_compacted(client: &mut Client, folder: &Path) -> anyhow::Re
             .metric("rnacos_raft_base_index")
             .await
             .is_some_and(|base| base > 0.0);
-        if is_cut && image::count(folder, "wal", is_journal)? > 1 {
+        if is_cut && image::count_files(dir, "wal", is_journal)? > 1 {
             break;
         }
     }

@@ -12,11 +12,11 @@ use loadtest::process::Program;
 use tokio::time::{Instant, sleep};
 
 use super::case::{self, Case, Fault};
-use super::checker::{self, Inspection, Observation, ProcessOutcome, Served, StartAttempt};
+use super::checker::{self, Inspection, Observation, ProcessOutcome, ServedData, StartAttempt};
 use super::sample::{ExpectedResponse, Sample};
 use crate::api::{Client, Outcome, Reply};
-use crate::image::{self, Content, Image, ignore_not_found, is_table};
-use crate::node::{Node, POLL};
+use crate::image::{self, Content, DataDirImage, ignore_not_found, is_table};
+use crate::node::{Node, POLL_INTERVAL};
 use crate::strace;
 
 /// Maximum number of starts per case. A node may exit to repair itself, because its supervisor restarts it.
@@ -50,14 +50,17 @@ impl CaseRunner {
             sample,
             patience,
         };
-        bench.begin(&bench.sample.image().clone())?;
+        bench.set_up_case(&bench.sample.image().clone())?;
         let start = bench
-            .watch(Vec::new(), |start| start.served == Served::Everything)
+            .start_and_observe(Vec::new(), |start| start.served == ServedData::Everything)
             .await?;
-        anyhow::ensure!(start.served == Served::Everything, "without a fault: {start}");
+        anyhow::ensure!(start.served == ServedData::Everything, "without a fault: {start}");
         bench.node.terminate(patience).await?;
-        bench.end()?;
-        bench.obsolete = bench.sample.image().lost_in(&Image::read(bench.data_dir())?);
+        bench.kill_all_nodes()?;
+        bench.obsolete = bench
+            .sample
+            .image()
+            .lost_files(&DataDirImage::read(bench.data_dir())?);
         Ok(bench)
     }
 
@@ -69,17 +72,18 @@ impl CaseRunner {
 
     /// Traces startup until the first write, and returns the possible faults of its system calls.
     pub async fn startup_syscall_faults(&mut self) -> anyhow::Result<Vec<Fault>> {
-        self.begin(&self.sample.image().clone())?;
-        self.node.spec.wrapper = strace::detached_wrapper(&["-e", "trace=%file,%desc"], &self.trace());
+        self.set_up_case(&self.sample.image().clone())?;
+        self.node.spec.wrapper =
+            strace::detached_wrapper(&["-e", "trace=%file,%desc"], &self.strace_log_path());
         self.node.start()?;
         self.node.wait_until_writable(self.patience * 4).await?;
-        self.end()?;
-        let calls = strace::parse(&fs::read_to_string(self.trace())?);
+        self.kill_all_nodes()?;
+        let calls = strace::parse(&fs::read_to_string(self.strace_log_path())?);
         let faults = case::syscall_faults(&calls, self.data_dir());
         anyhow::ensure!(
             !faults.is_empty(),
             "{} shows no system call on the data directory",
-            self.trace().display()
+            self.strace_log_path().display()
         );
         Ok(faults)
     }
@@ -93,7 +97,7 @@ impl CaseRunner {
                 self.run_corruption(&image, path).await?
             }
             passing => {
-                self.begin(&image)?;
+                self.set_up_case(&image)?;
                 self.run_transient_fault(passing).await?
             }
         };
@@ -102,7 +106,7 @@ impl CaseRunner {
                 seen.others_ended.push(other.output());
             }
         }
-        self.end()?;
+        self.kill_all_nodes()?;
         seen.aside = image::quarantined_names(self.data_dir())?;
         if matches!(case.fault, Fault::Damage(..)) && case.shape.is_single_node() {
             seen.lost = self.lost_files(&image)?;
@@ -111,14 +115,15 @@ impl CaseRunner {
     }
 
     /// Moves the data directory and the log of the last case to `directory`.
-    pub fn keep(&self, directory: &Path) -> std::io::Result<()> {
+    pub fn preserve_artifacts(&self, directory: &Path) -> std::io::Result<()> {
         fs::rename(&self.node.spec.directory, directory)?;
         fs::create_dir(&self.node.spec.directory)
     }
 
     /// Starts the node once with the fault, and once without.
     async fn run_transient_fault(&mut self, fault: &Fault) -> anyhow::Result<Observation> {
-        let serves = |start: &StartAttempt| matches!(start.served, Served::Configs(_) | Served::Everything);
+        let serves =
+            |start: &StartAttempt| matches!(start.served, ServedData::Configs(_) | ServedData::Everything);
         let mut forbidden = None;
         let wrapper = match fault {
             Fault::Unreadable(path) => {
@@ -126,7 +131,7 @@ impl CaseRunner {
                 let rights = file.metadata()?.permissions();
                 file.set_permissions(Permissions::from_mode(0o000))?;
                 forbidden = Some((file, rights));
-                without_privileges().unwrap_or_default()
+                unprivileged_wrapper().unwrap_or_default()
             }
             Fault::Stray(path) => {
                 fs::write(self.data_dir().join(path), "not a file of the server\n")?;
@@ -139,12 +144,12 @@ impl CaseRunner {
                     path.as_deref(),
                     place.number,
                     error,
-                    &self.trace(),
+                    &self.strace_log_path(),
                 )
             }
             Fault::Damage(..) => anyhow::bail!("corruption is not a transient fault"),
         };
-        let first = self.watch(wrapper, serves).await?;
+        let first = self.start_and_observe(wrapper, serves).await?;
         let first = self.stop(first).await?;
         if let Some((file, rights)) = forbidden {
             file.set_permissions(rights)?;
@@ -155,10 +160,10 @@ impl CaseRunner {
         {
             lost.push(path.clone());
         }
-        let fault_happened =
-            !matches!(fault, Fault::Failing(..)) || strace::was_injected(&fs::read_to_string(self.trace())?);
+        let fault_happened = !matches!(fault, Fault::Failing(..))
+            || strace::was_injected(&fs::read_to_string(self.strace_log_path())?);
         let second = self
-            .watch(Vec::new(), |start| start.served == Served::Everything)
+            .start_and_observe(Vec::new(), |start| start.served == ServedData::Everything)
             .await?;
         Ok(Observation {
             starts: vec![first, second],
@@ -170,7 +175,7 @@ impl CaseRunner {
 
     /// Restarts the node until it keeps running. A single node is then restarted once more, since it must continue to
     /// serve.
-    async fn run_corruption(&mut self, image: &Image, path: &Path) -> anyhow::Result<Observation> {
+    async fn run_corruption(&mut self, image: &DataDirImage, path: &Path) -> anyhow::Result<Observation> {
         let is_lone = self.others.is_empty();
         let table = image
             .files
@@ -183,10 +188,10 @@ impl CaseRunner {
         if is_lone {
             seen.inspection = Some(self.inspect(image, path).await?);
         }
-        self.begin(image)?;
+        self.set_up_case(image)?;
         let file = self.data_dir().join(path);
         let is_in_use =
-            || table.is_some_and(|table| fs::read(&file).is_ok_and(|bytes| is_same(bytes, table)));
+            || table.is_some_and(|table| fs::read(&file).is_ok_and(|bytes| matches_content(bytes, table)));
         while seen.starts.len() < STARTS_MAX
             && seen
                 .starts
@@ -200,15 +205,17 @@ impl CaseRunner {
             let is_settled = |start: &StartAttempt| {
                 let is_told = is_lone && (is_named || checker::reports_corruption(&start.said));
                 match start.served {
-                    Served::Everything => is_told || !is_in_use(),
-                    Served::Configs(_) => is_told,
-                    Served::Nothing(_) | Served::Wrong(_) => false,
+                    ServedData::Everything => is_told || !is_in_use(),
+                    ServedData::Configs(_) => is_told,
+                    ServedData::Nothing(_) | ServedData::Wrong(_) => false,
                 }
             };
-            seen.starts.push(self.watch(Vec::new(), is_settled).await?);
+            seen.starts
+                .push(self.start_and_observe(Vec::new(), is_settled).await?);
         }
         seen.damaged_table_stays = is_in_use();
-        let serves = |start: &StartAttempt| matches!(start.served, Served::Configs(_) | Served::Everything);
+        let serves =
+            |start: &StartAttempt| matches!(start.served, ServedData::Configs(_) | ServedData::Everything);
         if let Some(last) = seen
             .starts
             .pop_if(|last| is_lone && last.end == ProcessOutcome::Runs && serves(last))
@@ -216,10 +223,11 @@ impl CaseRunner {
             let served = last.served.clone();
             seen.starts.push(self.stop(last).await?);
             let as_before = |start: &StartAttempt| {
-                serves(start) && (served != Served::Everything || start.served == served)
+                serves(start) && (served != ServedData::Everything || start.served == served)
             };
             for _ in 1..STARTS_MAX {
-                seen.starts.push(self.watch(Vec::new(), as_before).await?);
+                seen.starts
+                    .push(self.start_and_observe(Vec::new(), as_before).await?);
                 if self.node.is_running() {
                     break;
                 }
@@ -229,7 +237,7 @@ impl CaseRunner {
     }
 
     /// Runs `rnacos recover inspect` on the corrupt directory.
-    async fn inspect(&self, image: &Image, path: &Path) -> anyhow::Result<Inspection> {
+    async fn inspect(&self, image: &DataDirImage, path: &Path) -> anyhow::Result<Inspection> {
         image.write(self.data_dir())?;
         let spec = &self.node.spec;
         let program = Program {
@@ -243,7 +251,7 @@ impl CaseRunner {
         let mut child = program.start()?;
         let deadline = Instant::now() + self.patience;
         while child.exit_status()?.is_none() && Instant::now() < deadline {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         let has_ended = child.exit_status()?.is_some();
         child.kill()?;
@@ -257,7 +265,7 @@ impl CaseRunner {
 
     /// Starts the node and polls it until it exits, returns a wrong response, `is_enough` returns true, or the timeout
     /// expires.
-    async fn watch(
+    async fn start_and_observe(
         &mut self,
         wrapper: Vec<OsString>,
         is_enough: impl Fn(&StartAttempt) -> bool,
@@ -266,7 +274,7 @@ impl CaseRunner {
         self.node.start()?;
         let deadline = Instant::now() + self.patience;
         let mut client = self.node.client(self.patience);
-        let mut pause = POLL;
+        let mut pause = POLL_INTERVAL;
         loop {
             let served = self.probe(&mut client).await;
             let start = StartAttempt {
@@ -276,11 +284,11 @@ impl CaseRunner {
                 said: self.node.output(),
                 served,
             };
-            let is_over = start.end != ProcessOutcome::Runs || matches!(start.served, Served::Wrong(_));
+            let is_over = start.end != ProcessOutcome::Runs || matches!(start.served, ServedData::Wrong(_));
             if is_over || is_enough(&start) || Instant::now() > deadline {
                 return Ok(start);
             }
-            if !matches!(start.served, Served::Nothing(_)) {
+            if !matches!(start.served, ServedData::Nothing(_)) {
                 pause = (pause * 2).min(Duration::from_secs(1));
             }
             sleep(pause).await;
@@ -288,31 +296,31 @@ impl CaseRunner {
     }
 
     /// Reads everything once, and publishes a config.
-    async fn probe(&mut self, client: &mut Client) -> Served {
+    async fn probe(&mut self, client: &mut Client) -> ServedData {
         // A member may lag until it reports that it is healthy.
         if !self.others.is_empty() {
             match client.call("GET", "/health").await {
                 Outcome::Done(Reply { status: 200, .. }) => {}
-                other => return Served::Nothing(format!("/health: {other:?}")),
+                other => return ServedData::Nothing(format!("/health: {other:?}")),
             }
         }
         for question in &self.configs {
-            if let Some(served) = checker::compare(
+            if let Some(served) = checker::compare_response(
                 question,
                 client.call("GET", &question.target).await,
-                Served::Nothing,
+                ServedData::Nothing,
             ) {
                 return served;
             }
         }
-        let mut served = Served::Everything;
+        let mut served = ServedData::Everything;
         for question in &self.sample.records {
-            match checker::compare(
+            match checker::compare_response(
                 question,
                 client.call("GET", &question.target).await,
-                Served::Configs,
+                ServedData::Configs,
             ) {
-                Some(wrong @ Served::Wrong(_)) => return wrong,
+                Some(wrong @ ServedData::Wrong(_)) => return wrong,
                 Some(failed) => served = failed,
                 None => {}
             }
@@ -320,7 +328,7 @@ impl CaseRunner {
         let key = format!("written.{}", self.configs.len());
         match client.publish(&key, &key).await {
             Outcome::Done(()) => self.configs.push(ExpectedResponse::config(&key, &key)),
-            failed => served = Served::Configs(format!("publish failed: {failed:?}")),
+            failed => served = ServedData::Configs(format!("publish failed: {failed:?}")),
         }
         served
     }
@@ -330,7 +338,7 @@ impl CaseRunner {
         self.node.send_sigterm()?;
         let deadline = Instant::now() + self.patience;
         while self.node.is_running() && Instant::now() < deadline {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         if self.node.is_running() {
             start.end = ProcessOutcome::IgnoredSigterm;
@@ -342,7 +350,7 @@ impl CaseRunner {
 
     /// Restores all data directories, and starts the other nodes. They would detect it if only one node had an older
     /// directory.
-    fn begin(&mut self, image: &Image) -> anyhow::Result<()> {
+    fn set_up_case(&mut self, image: &DataDirImage) -> anyhow::Result<()> {
         self.configs.clone_from(&self.sample.configs);
         for (other, (spec, image)) in self.others.iter_mut().zip(&self.sample.others) {
             ignore_not_found(fs::remove_file(spec.directory.join("output.log")))?;
@@ -350,17 +358,17 @@ impl CaseRunner {
             other.start()?;
         }
         ignore_not_found(fs::remove_file(self.node.spec.directory.join("output.log")))?;
-        ignore_not_found(fs::remove_file(self.trace()))?;
+        ignore_not_found(fs::remove_file(self.strace_log_path()))?;
         Ok(image.write(self.data_dir())?)
     }
 
-    fn end(&mut self) -> anyhow::Result<()> {
+    fn kill_all_nodes(&mut self) -> anyhow::Result<()> {
         self.node.kill()?;
         self.others.iter_mut().try_for_each(Node::kill)
     }
 
-    fn lost_files(&self, image: &Image) -> anyhow::Result<Vec<PathBuf>> {
-        let mut lost = image.lost_in(&Image::read(self.data_dir())?);
+    fn lost_files(&self, image: &DataDirImage) -> anyhow::Result<Vec<PathBuf>> {
+        let mut lost = image.lost_files(&DataDirImage::read(self.data_dir())?);
         lost.retain(|path| !self.obsolete.contains(path));
         Ok(lost)
     }
@@ -369,23 +377,30 @@ impl CaseRunner {
         &self.node.spec.data
     }
 
-    fn trace(&self) -> PathBuf {
+    fn strace_log_path(&self) -> PathBuf {
         self.node.spec.directory.join("strace.log")
     }
 }
 
-fn is_same(bytes: Vec<u8>, content: &Content) -> bool {
+fn matches_content(bytes: Vec<u8>, content: &Content) -> bool {
     bytes.len() as u64 == content.length && bytes.starts_with(&content.used)
 }
 
 /// Returns a wrapper command that makes file permissions apply to the server, or `None` if none is available.
 #[must_use]
-pub fn without_privileges() -> Option<Vec<OsString>> {
-    const DROPPED: &str = "-dac_override,-dac_read_search";
+pub fn unprivileged_wrapper() -> Option<Vec<OsString>> {
+    const DROPPED_CAPABILITIES: &str = "-dac_override,-dac_read_search";
     if !rustix::process::geteuid().is_root() {
         return Some(Vec::new());
     }
-    let words = ["setpriv", "--bounding-set", DROPPED, "--inh-caps", DROPPED, "--"];
+    let words = [
+        "setpriv",
+        "--bounding-set",
+        DROPPED_CAPABILITIES,
+        "--inh-caps",
+        DROPPED_CAPABILITIES,
+        "--",
+    ];
     let status = Command::new(words[0]).args(&words[1..]).arg("true").status();
     status
         .is_ok_and(|status| status.success())

@@ -8,21 +8,21 @@ use std::io::Write as _;
 
 use anyhow::Context as _;
 use futures_util::future::{join_all, try_join_all};
-use loadtest::run::CONFIGS;
+use loadtest::run::CONFIGS_PATH;
 
 use super::condition::State;
-use super::http::{CHANGED, NEW, OLD};
-use super::ledger::{Item, outcome_of};
+use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
+use super::ledger::{Item, to_write_outcome};
 use super::session::Session;
 use super::testbed::Testbed;
 use super::trial::{Target, Trial};
 use crate::api::GROUP;
 
 /// The namespace from which configs are promoted.
-const SOURCE: &str = "source";
+const SOURCE_NAMESPACE: &str = "source";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verb {
+enum CommandKind {
     Put,
     Push,
     Promote,
@@ -36,13 +36,13 @@ enum Verb {
 /// One command for one node.
 #[derive(Clone, Copy, Debug)]
 struct Case {
-    verb: Verb,
+    verb: CommandKind,
     node: usize,
 }
 
 impl Case {
-    fn of(node: usize) -> impl Iterator<Item = Case> {
-        use Verb::{Import, Promote, Push, Put, PutBack, Remove, Rollback, TakeOut};
+    fn all_for_node(node: usize) -> impl Iterator<Item = Case> {
+        use CommandKind::{Import, Promote, Push, Put, PutBack, Remove, Rollback, TakeOut};
         [Put, Push, Promote, Rollback, Import, Remove, TakeOut, PutBack]
             .into_iter()
             .map(move |verb| Case { verb, node })
@@ -59,10 +59,10 @@ impl Case {
     /// Sets the item to its original value from before the condition, or to the changed value.
     async fn set(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
         let content = match self.verb {
-            Verb::TakeOut => return self.enable(trial, admin, !is_original).await,
-            Verb::PutBack => return self.enable(trial, admin, is_original).await,
-            _ if !is_original => Some(NEW),
-            verb => (verb != Verb::Remove).then_some(OLD),
+            CommandKind::TakeOut => return self.enable(trial, admin, !is_original).await,
+            CommandKind::PutBack => return self.enable(trial, admin, is_original).await,
+            _ if !is_original => Some(NEW_CONTENT),
+            verb => (verb != CommandKind::Remove).then_some(OLD_CONTENT),
         };
         trial.ledger.write(admin, &self.name(), content).await
     }
@@ -76,33 +76,33 @@ impl Case {
         trial.ledger.record(
             Item::Service(self.name()),
             is_enabled.then_some(&address),
-            outcome_of(output.success()),
+            to_write_outcome(output.require_success()),
         )
     }
 
     /// Sets the item, and writes the input of the command to the directory of its node.
     async fn prepare(self, trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
         let (name, input) = (self.name(), bed.spec(self.node).directory.join(self.name()));
-        if matches!(self.verb, Verb::TakeOut | Verb::PutBack) {
+        if matches!(self.verb, CommandKind::TakeOut | CommandKind::PutBack) {
             admin.register(&name, &self.address(), false).await?;
         }
         self.set(trial, admin, true).await?;
         match self.verb {
-            Verb::Put => fs::write(input, OLD)?,
-            Verb::Push => {
+            CommandKind::Put => fs::write(input, OLD_CONTENT)?,
+            CommandKind::Push => {
                 fs::create_dir_all(input.join(GROUP))?;
-                fs::write(input.join(GROUP).join(&name), OLD)?;
+                fs::write(input.join(GROUP).join(&name), OLD_CONTENT)?;
             }
-            Verb::Promote => {
+            CommandKind::Promote => {
                 let config = [
-                    ("tenant", SOURCE),
+                    ("tenant", SOURCE_NAMESPACE),
                     ("group", GROUP),
                     ("dataId", &name),
-                    ("content", OLD),
+                    ("content", OLD_CONTENT),
                 ];
-                admin.expect("POST", CONFIGS, &config).await?;
+                admin.request_ok("POST", CONFIGS_PATH, &config).await?;
             }
-            Verb::Rollback => {
+            CommandKind::Rollback => {
                 let history = admin.history(&name).await?;
                 fs::write(
                     input,
@@ -112,16 +112,16 @@ impl Case {
                         .context("the history contains no version")?,
                 )?;
             }
-            Verb::Import => {
+            CommandKind::Import => {
                 let mut archive = zip::ZipWriter::new(fs::File::create(input)?);
                 archive.start_file(
                     format!("{GROUP}/{name}"),
                     zip::write::SimpleFileOptions::default(),
                 )?;
-                archive.write_all(OLD.as_bytes())?;
+                archive.write_all(OLD_CONTENT.as_bytes())?;
                 archive.finish()?;
             }
-            Verb::Remove | Verb::TakeOut | Verb::PutBack => {}
+            CommandKind::Remove | CommandKind::TakeOut | CommandKind::PutBack => {}
         }
         Ok(())
     }
@@ -129,71 +129,78 @@ impl Case {
     async fn run(self, trial: &Trial, admin: &Session) -> anyhow::Result<()> {
         let name = self.name();
         let output = match self.verb {
-            Verb::TakeOut | Verb::PutBack => return self.set(trial, admin, true).await,
-            Verb::Put => admin.run(&["config", "put", "-g", GROUP, &name, &name]).await,
-            Verb::Push => admin.run(&["config", "push", &name, "--yes"]).await,
-            Verb::Promote => {
+            CommandKind::TakeOut | CommandKind::PutBack => return self.set(trial, admin, true).await,
+            CommandKind::Put => admin.run(&["config", "put", "-g", GROUP, &name, &name]).await,
+            CommandKind::Push => admin.run(&["config", "push", &name, "--yes"]).await,
+            CommandKind::Promote => {
                 admin
-                    .run(&["config", "promote", SOURCE, "public", &name, "--yes"])
+                    .run(&["config", "promote", SOURCE_NAMESPACE, "public", &name, "--yes"])
                     .await
             }
-            Verb::Rollback => {
+            CommandKind::Rollback => {
                 let version = fs::read_to_string(admin.spec.directory.join(&name))?;
                 admin
                     .run(&["config", "rollback", "-g", GROUP, &name, &version])
                     .await
             }
-            Verb::Import => {
+            CommandKind::Import => {
                 admin
                     .run(&["import", "zip", &name, "--policy", "overwrite"])
                     .await
             }
-            Verb::Remove => admin.run(&["config", "rm", "-g", GROUP, &name]).await,
+            CommandKind::Remove => admin.run(&["config", "rm", "-g", GROUP, &name]).await,
         };
-        let content = (self.verb != Verb::Remove).then_some(OLD);
-        trial
-            .ledger
-            .record(Item::Config(name), content, outcome_of(output?.success()))
+        let content = (self.verb != CommandKind::Remove).then_some(OLD_CONTENT);
+        trial.ledger.record(
+            Item::Config(name),
+            content,
+            to_write_outcome(output?.require_success()),
+        )
     }
 }
 
 pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
-    admin.run(&["namespace", "add", SOURCE]).await?.success()?;
+    admin
+        .run(&["namespace", "add", SOURCE_NAMESPACE])
+        .await?
+        .require_success()?;
     try_join_all(
         bed.nodes()
-            .flat_map(Case::of)
+            .flat_map(Case::all_for_node)
             .map(|case| case.prepare(trial, bed, admin)),
     )
     .await
     .map(drop)
 }
 
-pub(super) async fn diverge(trial: &Trial, bed: &Testbed, admin: &Session) {
+pub(super) async fn write_missed_changes(trial: &Trial, bed: &Testbed, admin: &Session) {
     let change = |case: Case| {
-        trial.attempt("change on the majority", trial.condition.diverges(), move || {
-            case.set(trial, admin, false)
-        })
+        trial.attempt(
+            "change on the majority",
+            trial.condition.accepts_writes_between_phases(),
+            move || case.set(trial, admin, false),
+        )
     };
-    join_all(bed.nodes().flat_map(Case::of).map(change)).await;
+    join_all(bed.nodes().flat_map(Case::all_for_node).map(change)).await;
 }
 
-pub(super) async fn operate(trial: &Trial, bed: &Testbed, target: &Target) {
+pub(super) async fn check_commands(trial: &Trial, bed: &Testbed, target: &Target) {
     let run = |case: Case| {
         trial.attempt("command", target.is_writable, move || {
             case.run(trial, &target.admin)
         })
     };
     tokio::join!(
-        join_all(Case::of(target.node).map(run)),
-        rescue(trial, bed, target)
+        join_all(Case::all_for_node(target.node).map(run)),
+        check_rescue_commands(trial, bed, target)
     );
 }
 
 /// `config pull` and `backup` work without a leader. They warn if the data may be stale.
-async fn rescue(trial: &Trial, bed: &Testbed, target: &Target) {
+async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
     let (admin, is_required) = (&target.admin, target.state != State::Starting);
     let judge = |content: String, output: String| {
-        let (content, values) = (Some(content), trial.ledger.values(&Item::config(CHANGED)));
+        let (content, values) = (Some(content), trial.ledger.values(&Item::config(CHANGED_CONFIG)));
         let has_warned = output.contains("stale") || output.contains("newer data");
         anyhow::ensure!(
             values.is_current(&content) || (has_warned && values.is_current_or_stale(&content)),
@@ -203,21 +210,24 @@ async fn rescue(trial: &Trial, bed: &Testbed, target: &Target) {
         Ok(())
     };
     let pull = async || {
-        let output = admin.run(&["config", "pull", "pulled"]).await?.success()?;
+        let output = admin
+            .run(&["config", "pull", "pulled"])
+            .await?
+            .require_success()?;
         let file = bed
             .spec(target.node)
             .directory
             .join("pulled")
             .join(GROUP)
-            .join(CHANGED);
+            .join(CHANGED_CONFIG);
         Ok((fs::read_to_string(file)?, output))
     };
     let backup = async || {
-        let output = admin.run(&["backup", "manual"]).await?.success()?;
+        let output = admin.run(&["backup", "manual"]).await?.require_success()?;
         let content = admin
-            .run(&["backup", "cat", "manual", "-g", GROUP, CHANGED])
+            .run(&["backup", "cat", "manual", "-g", GROUP, CHANGED_CONFIG])
             .await?
-            .success()?;
+            .require_success()?;
         Ok((content.trim().to_owned(), output))
     };
     let (pulled, saved) = tokio::join!(

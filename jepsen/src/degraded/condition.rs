@@ -71,7 +71,7 @@ impl fmt::Display for Condition {
 }
 
 impl Condition {
-    pub(super) fn nodes(self) -> usize {
+    pub(super) fn node_count(self) -> usize {
         match self {
             Self::SingleAhead | Self::SingleBehind => 1,
             _ => 3,
@@ -110,22 +110,22 @@ impl Condition {
     }
 
     /// Whether the other nodes accept writes between [`Condition::begin`] and [`Condition::complete`].
-    pub(super) fn diverges(self) -> bool {
+    pub(super) fn accepts_writes_between_phases(self) -> bool {
         !matches!(self, Self::AllLow | Self::NoMajority)
     }
 
     /// Whether up-to-date nodes accept writes after [`Condition::complete`].
     pub(super) fn is_writable(self) -> bool {
-        self.diverges() && self != Self::TwoDamaged
+        self.accepts_writes_between_phases() && self != Self::TwoDamaged
     }
 
     /// Whether `cluster status` must report a problem.
     pub(super) fn needs_attention(self) -> bool {
-        self.nodes() > 1 && self != Self::OldCopy
+        self.node_count() > 1 && self != Self::OldCopy
     }
 
     /// The state that a node must reach.
-    pub(super) fn state(self, is_affected: bool) -> State {
+    pub(super) fn expected_state(self, is_affected: bool) -> State {
         match self {
             Self::NoMajority => State::Isolated,
             Self::TwoDamaged => State::Starting,
@@ -144,13 +144,13 @@ impl Condition {
             Self::FollowerLow | Self::LeaderLow => bed.fill_volumes(&[affected]).await?,
             Self::AllLow => bed.fill_volumes(&[0, 1, 2]).await?,
             Self::FollowerStalled => bed.freeze_disk(true)?,
-            Self::OneWayLink => bed.cut(bed.leader, affected)?,
+            Self::OneWayLink => bed.cut_link(bed.leader, affected)?,
             Self::CutOff => bed.isolate(affected)?,
             Self::NoMajority => (0..3).try_for_each(|node| bed.isolate(node))?,
             Self::TwoDamaged | Self::RestartedCutOff => bed.stop(affected).await?,
             Self::OldCopy => {
                 bed.stop(affected).await?;
-                copy_directory(bed.data(affected), &bed.directory.join("copy"))?;
+                copy_directory(bed.data_dir(affected), &bed.directory.join("copy"))?;
                 bed.cluster.nodes[affected].start()?;
                 bed.wait_until_healthy().await?;
             }
@@ -176,8 +176,8 @@ impl Condition {
             Self::RestartedCutOff => bed.isolate(affected)?,
             Self::OldCopy => {
                 bed.stop(affected).await?;
-                std::fs::remove_dir_all(bed.data(affected))?;
-                copy_directory(&bed.directory.join("copy"), bed.data(affected))?;
+                std::fs::remove_dir_all(bed.data_dir(affected))?;
+                copy_directory(&bed.directory.join("copy"), bed.data_dir(affected))?;
             }
             _ => {}
         }

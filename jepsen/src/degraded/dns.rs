@@ -8,30 +8,32 @@ use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
 use super::condition::State;
-use super::ledger::{Item, outcome_of};
+use super::ledger::{Item, to_write_outcome};
 use super::session::Session;
 use super::testbed::DNS_PORT;
 use super::trial::{Target, Trial};
 
 /// Services with a persistent instance registered before the condition and during it, respectively.
-const EARLY: &str = "early";
-const LATE: &str = "late";
+const EARLY_SERVICE: &str = "early";
+const LATE_SERVICE: &str = "late";
 const ADDRESS: &str = "198.51.100.250";
 
 pub(super) async fn prepare(trial: &Trial, admin: &Session) -> anyhow::Result<()> {
-    register(trial, admin, EARLY).await
+    register(trial, admin, EARLY_SERVICE).await
 }
 
-pub(super) async fn diverge(trial: &Trial, admin: &Session) {
+pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
     trial
-        .attempt("persistent instance", trial.condition.diverges(), || {
-            register(trial, admin, LATE)
-        })
+        .attempt(
+            "persistent instance",
+            trial.condition.accepts_writes_between_phases(),
+            || register(trial, admin, LATE_SERVICE),
+        )
         .await;
 }
 
-pub(super) async fn operate(trial: &Trial, target: &Target) {
-    for service in [EARLY, LATE] {
+pub(super) async fn check_dns(trial: &Trial, target: &Target) {
+    for service in [EARLY_SERVICE, LATE_SERVICE] {
         let may_be_missing = trial
             .ledger
             .values(&Item::Service(service.to_owned()))
@@ -44,9 +46,9 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
             let is_allowed = match code {
                 ResponseCode::NoError => true,
                 ResponseCode::NXDomain => {
-                    may_be_missing || (service == LATE && target.state == State::Isolated)
+                    may_be_missing || (service == LATE_SERVICE && target.state == State::Isolated)
                 }
-                _ => service == LATE && target.state == State::Lagging,
+                _ => service == LATE_SERVICE && target.state == State::Lagging,
             };
             anyhow::ensure!(
                 is_allowed,
@@ -60,7 +62,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
 }
 
 async fn register(trial: &Trial, admin: &Session, service: &str) -> anyhow::Result<()> {
-    let outcome = outcome_of(admin.register(service, ADDRESS, false).await);
+    let outcome = to_write_outcome(admin.register(service, ADDRESS, false).await);
     trial
         .ledger
         .record(Item::Service(service.to_owned()), Some(ADDRESS), outcome)

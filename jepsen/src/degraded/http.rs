@@ -1,23 +1,23 @@
 //! Checks of configs and ephemeral instances over HTTP.
 
 use loadtest::http::encode;
-use loadtest::run::CONFIGS;
+use loadtest::run::CONFIGS_PATH;
 
 use super::condition::State;
 use super::ledger::Item;
-use super::session::{FORM, Session};
+use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
 use super::trial::{Target, Trial};
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
-/// A config that is changed from [`OLD`] to [`NEW`] under the condition.
-pub(super) const CHANGED: &str = "changed";
+/// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] under the condition.
+pub(super) const CHANGED_CONFIG: &str = "changed";
 /// A config that is created under the condition.
-pub(super) const CREATED: &str = "created";
+pub(super) const CREATED_CONFIG: &str = "created";
 /// A config that never exists.
-pub(super) const MISSING: &str = "missing";
-pub(super) const OLD: &str = "old";
-pub(super) const NEW: &str = "new";
+pub(super) const MISSING_CONFIG: &str = "missing";
+pub(super) const OLD_CONTENT: &str = "old";
+pub(super) const NEW_CONTENT: &str = "new";
 
 /// Size of a large write. A node that is low on disk space still accepts smaller log entries.
 const LARGE_BYTES: usize = 80_000;
@@ -26,29 +26,37 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
     for node in bed.nodes() {
         trial
             .ledger
-            .write(admin, &format!("delete-{node}"), Some(OLD))
+            .write(admin, &format!("delete-{node}"), Some(OLD_CONTENT))
             .await?;
     }
-    trial.ledger.write(admin, CHANGED, Some(OLD)).await
+    trial.ledger.write(admin, CHANGED_CONFIG, Some(OLD_CONTENT)).await
 }
 
 /// Performs the writes that the affected node misses.
-pub(super) async fn diverge(trial: &Trial, admin: &Session) {
+pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
     let mut dice = loadtest::content::SeededRng::new(1);
     let large: String = (0..LARGE_BYTES / 8)
         .map(|_| format!("{:016x}", dice.next_u64()))
         .collect();
-    for (key, content) in [("large", &*large), (CHANGED, NEW), (CREATED, NEW)] {
+    for (key, content) in [
+        ("large", &*large),
+        (CHANGED_CONFIG, NEW_CONTENT),
+        (CREATED_CONFIG, NEW_CONTENT),
+    ] {
         let publish = || trial.ledger.write(admin, key, Some(content));
         trial
-            .attempt("publish on the majority", trial.condition.diverges(), publish)
+            .attempt(
+                "publish on the majority",
+                trial.condition.accepts_writes_between_phases(),
+                publish,
+            )
             .await;
     }
 }
 
-pub(super) async fn operate(trial: &Trial, target: &Target) {
+pub(super) async fn check_http(trial: &Trial, target: &Target) {
     let (node, admin) = (target.node, &target.admin);
-    for key in [CHANGED, CREATED, MISSING] {
+    for key in [CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG] {
         match target.state {
             State::Current => drop(trial.attempt("read", true, || read(trial, target, key)).await),
             _ => drop(trial.check("read", read(trial, target, key).await)),
@@ -71,7 +79,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
         Ok(())
     };
     tokio::join!(
-        write(format!("publish-{node}"), Some(NEW)),
+        write(format!("publish-{node}"), Some(NEW_CONTENT)),
         write(format!("delete-{node}"), None),
         trial.attempt("ephemeral instance", target.state != State::Starting, register),
     );
@@ -111,20 +119,21 @@ async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
 
 /// Sends a long poll with the old content. "No change" also counts as a stale response.
 async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
-    let listening = format!("{CHANGED}\u{2}{GROUP}\u{2}{}\u{1}", md5_hex(OLD));
-    let headers = format!("{FORM}Long-Pulling-Timeout: 1000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n");
+    let listening = format!("{CHANGED_CONFIG}\u{2}{GROUP}\u{2}{}\u{1}", md5_hex(OLD_CONTENT));
+    let headers =
+        format!("{FORM_CONTENT_TYPE}Long-Pulling-Timeout: 1000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n");
     let (path, form) = (
-        format!("{CONFIGS}/listener"),
+        format!("{CONFIGS_PATH}/listener"),
         encode(&[("Listening-Configs", &listening)]),
     );
     let answer = target.admin.send("POST", &path, &headers, &form).await;
     let is_old_current = trial
         .ledger
-        .values(&Item::config(CHANGED))
-        .is_current(&Some(OLD.to_owned()));
+        .values(&Item::config(CHANGED_CONFIG))
+        .is_current(&Some(OLD_CONTENT.to_owned()));
     let is_allowed = match (&answer, target.state) {
         (Outcome::Done(Reply { status: 200, body }), State::Current) => {
-            body.contains(CHANGED) || is_old_current
+            body.contains(CHANGED_CONFIG) || is_old_current
         }
         (Outcome::Done(Reply { status: 200, .. }), state) => state != State::Lagging,
         (_, state) => matches!(state, State::Lagging | State::Starting),

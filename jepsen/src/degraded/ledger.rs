@@ -30,14 +30,14 @@ impl Item {
 
 /// The possible values of an item. An item that was never written is absent.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Values {
+pub(super) struct PossibleValues {
     acknowledged: Option<String>,
     /// Values of writes whose outcome is unknown. They may take effect at any time.
     uncertain: Vec<Option<String>>,
     earlier: Vec<Option<String>>,
 }
 
-impl Values {
+impl PossibleValues {
     pub(super) fn is_current(&self, value: &Option<String>) -> bool {
         self.acknowledged == *value || self.uncertain.contains(value)
     }
@@ -48,7 +48,7 @@ impl Values {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Ledger(Mutex<BTreeMap<Item, Values>>);
+pub(super) struct Ledger(Mutex<BTreeMap<Item, PossibleValues>>);
 
 impl Ledger {
     /// Records the outcome of a write. Returns an error unless it was acknowledged.
@@ -79,7 +79,7 @@ impl Ledger {
         self.record(Item::config(key), content, session.write(key, content).await)
     }
 
-    pub(super) fn values(&self, item: &Item) -> Values {
+    pub(super) fn values(&self, item: &Item) -> PossibleValues {
         self.items().get(item).cloned().unwrap_or_default()
     }
 
@@ -97,13 +97,13 @@ impl Ledger {
         Ok(())
     }
 
-    fn items(&self) -> MutexGuard<'_, BTreeMap<Item, Values>> {
+    fn items(&self) -> MutexGuard<'_, BTreeMap<Item, PossibleValues>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Returns the outcome of an operation whose errors do not indicate whether it took effect.
-pub(super) fn outcome_of<T>(result: anyhow::Result<T>) -> Outcome<()> {
+pub(super) fn to_write_outcome<T>(result: anyhow::Result<T>) -> Outcome<()> {
     match result {
         Ok(_) => Outcome::Done(()),
         Err(error) => Outcome::Unknown(format!("{error:#}")),

@@ -7,9 +7,9 @@ use super::condition::State;
 use super::testbed::Testbed;
 use super::trial::{Target, Trial};
 use crate::api::Client;
-use crate::node::Spec;
+use crate::node::NodeSpec;
 
-pub(super) async fn check_state(spec: &Spec, state: State) -> anyhow::Result<()> {
+pub(super) async fn check_state(spec: &NodeSpec, state: State) -> anyhow::Result<()> {
     let name = format!("rnacos_replica_state{{state=\"{}\"}}", state.label());
     let value = Client::new(spec.address(), Duration::from_secs(5))
         .metric(&name)
@@ -18,12 +18,12 @@ pub(super) async fn check_state(spec: &Spec, state: State) -> anyhow::Result<()>
     Ok(())
 }
 
-pub(super) async fn operate(trial: &Trial, target: &Target) {
+pub(super) async fn check_probes(trial: &Trial, target: &Target) {
     let admin = &target.admin;
     let is_ready = matches!(target.state, State::Current | State::Isolated);
     let is_healthy = target.state == State::Current && trial.condition != Condition::AllLow;
-    let route = async |path| admin.expect("GET", path, &[("probe", "pod")]).await;
-    let command = async |arguments| admin.run(arguments).await?.success();
+    let route = async |path| admin.request_ok("GET", path, &[("probe", "pod")]).await;
+    let command = async |arguments| admin.run(arguments).await?.require_success();
     let answers = [
         ("liveness", true, route("/nacos/v2/console/health/liveness").await),
         (

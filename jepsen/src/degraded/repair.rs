@@ -10,7 +10,7 @@ use super::session::Session;
 use super::testbed::Testbed;
 
 /// Prefix of a config's content, used to locate the config in a table file.
-const MARKER: &str = "DAMAGE-HERE";
+const CONTENT_MARKER: &str = "DAMAGE-HERE";
 
 pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
     let mut dice = SeededRng::new(1);
@@ -19,7 +19,7 @@ pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
             .map(|_| format!("{:016x}", dice.next_u64()))
             .collect::<String>()
     };
-    let marker = ("marker".to_owned(), format!("{MARKER}{}", random(250)));
+    let marker = ("marker".to_owned(), format!("{CONTENT_MARKER}{}", random(250)));
     let others: Vec<_> = (0..50)
         .map(|number| (format!("other-{number}"), random(125)))
         .collect();
@@ -37,9 +37,9 @@ pub(super) async fn corrupt_other_nodes(bed: &mut Testbed) -> anyhow::Result<()>
         bed.stop(*node).await?;
     }
     for node in others {
-        flip_bit(&bed.data(node).join("state/keyspaces/1/tables"))?;
+        flip_bit(&bed.data_dir(node).join("state/keyspaces/1/tables"))?;
         // A node deletes its snapshot when the log is compacted beyond it.
-        for snapshot in fs::read_dir(bed.data(node).join("snapshots"))? {
+        for snapshot in fs::read_dir(bed.data_dir(node).join("snapshots"))? {
             fs::remove_file(snapshot?.path())?;
         }
     }
@@ -50,7 +50,7 @@ fn flip_bit(tables: &Path) -> anyhow::Result<()> {
     for entry in fs::read_dir(tables)? {
         let path = entry?.path();
         let mut bytes = fs::read(&path)?;
-        if let Some(at) = memchr::memmem::find(&bytes, MARKER.as_bytes()) {
+        if let Some(at) = memchr::memmem::find(&bytes, CONTENT_MARKER.as_bytes()) {
             bytes[at] ^= 1;
             return Ok(fs::write(path, bytes)?);
         }
@@ -67,7 +67,7 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     );
     let (_, log) = status
         .lines()
-        .filter_map(quarantined_log)
+        .filter_map(parse_quarantined_log_line)
         .max()
         .with_context(|| format!("the status does not mention a quarantined log: {status}"))?;
     for node in bed.nodes() {
@@ -75,17 +75,17 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     }
     bed.run_admin_command(intact, &["recover", "force-single", "--with-log", log, "--yes"])
         .await?
-        .success()?;
+        .require_success()?;
     let address = bed.spec(intact).advertised.clone();
     for node in bed.nodes().filter(|node| *node != intact) {
-        fs::rename(bed.data(node), bed.data(node).with_extension("damaged"))?;
+        fs::rename(bed.data_dir(node), bed.data_dir(node).with_extension("damaged"))?;
         bed.cluster.nodes[node].spec.join = Some(address.clone());
     }
     bed.start_stopped()
 }
 
 /// Parses "the log PATH reaches entry INDEX of term TERM". Returns the term and the index, and the path.
-fn quarantined_log(line: &str) -> Option<((u64, u64), &str)> {
+fn parse_quarantined_log_line(line: &str) -> Option<((u64, u64), &str)> {
     let (path, position) = line.split_once("the log ")?.1.split_once(" ends at entry ")?;
     let (index, term) = position.split_once(" of term ")?;
     Some(((term.trim().parse().ok()?, index.parse().ok()?), path))

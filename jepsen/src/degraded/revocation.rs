@@ -4,7 +4,7 @@ use anyhow::Context as _;
 use futures_util::future::join_all;
 use loadtest::content::SeededRng;
 
-use super::http::NEW;
+use super::http::NEW_CONTENT;
 use super::ledger::Item;
 use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;
@@ -14,17 +14,17 @@ use crate::api::Outcome;
 pub(super) const USER: &str = "bob";
 const ROLE: &str = "writer";
 
-const USERS: &str = "/nacos/v1/auth/users";
-const ROLES: &str = "/nacos/v1/auth/roles";
-const PERMISSIONS: &str = "/nacos/v1/auth/permissions";
-const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
+const USERS_PATH: &str = "/nacos/v1/auth/users";
+const ROLES_PATH: &str = "/nacos/v1/auth/roles";
+const PERMISSIONS_PATH: &str = "/nacos/v1/auth/permissions";
+const TOKENS_PATH: &str = "/nacos/v3/console/rnacos/access/tokens";
 
 /// Requests that grant the user its permission: paths and parameters. Each can be deleted with the same request.
 const GRANTS: [(&str, &[(&str, &str)]); 3] = [
-    (USERS, &[("username", USER), ("password", PASSWORD)]),
-    (ROLES, &[("username", USER), ("role", ROLE)]),
+    (USERS_PATH, &[("username", USER), ("password", PASSWORD)]),
+    (ROLES_PATH, &[("username", USER), ("role", ROLE)]),
     (
-        PERMISSIONS,
+        PERMISSIONS_PATH,
         &[("role", ROLE), ("resource", "public:*:*"), ("action", "rw")],
     ),
 ];
@@ -41,11 +41,11 @@ pub(super) struct Revocation {
 impl Revocation {
     pub(super) async fn prepare(admin: &Session, dice: &mut SeededRng) -> anyhow::Result<Revocation> {
         for (path, parameters) in GRANTS {
-            admin.expect("POST", path, parameters).await?;
+            admin.request_ok("POST", path, parameters).await?;
         }
-        let created = admin.json("POST", TOKENS, &TOKEN).await?;
+        let created = admin.json("POST", TOKENS_PATH, &TOKEN).await?;
         let revocation = Revocation {
-            grant: dice.below(GRANTS.len()),
+            grant: dice.next_below(GRANTS.len()),
             login_token: Session::login(&admin.spec, USER).await?.token,
             api_token: created["data"]["token"]
                 .as_str()
@@ -57,7 +57,7 @@ impl Revocation {
                 token: token.clone(),
                 ..admin.clone()
             };
-            let written = session.write("permitted", Some(NEW)).await;
+            let written = session.write("permitted", Some(NEW_CONTENT)).await;
             anyhow::ensure!(
                 written.is_done(),
                 "write before the revocation failed: {written:?}"
@@ -68,10 +68,14 @@ impl Revocation {
 
     /// Returns whether both revocations were acknowledged.
     pub(super) async fn revoke(&self, trial: &Trial, admin: &Session) -> bool {
-        for (path, parameters) in [(TOKENS, &TOKEN[..]), GRANTS[self.grant]] {
-            let delete = || admin.expect("DELETE", path, parameters);
+        for (path, parameters) in [(TOKENS_PATH, &TOKEN[..]), GRANTS[self.grant]] {
+            let delete = || admin.request_ok("DELETE", path, parameters);
             if trial
-                .attempt("revocation", trial.condition.diverges(), delete)
+                .attempt(
+                    "revocation",
+                    trial.condition.accepts_writes_between_phases(),
+                    delete,
+                )
                 .await
                 .is_none()
             {
@@ -98,7 +102,11 @@ impl Revocation {
                 },
                 format!("revoked-{credential}-{node}"),
             );
-            check_forbidden_write(trial, &key, session.write(&key, Some(NEW)).await.is_done());
+            check_forbidden_write(
+                trial,
+                &key,
+                session.write(&key, Some(NEW_CONTENT)).await.is_done(),
+            );
         };
         let attempts = bed.nodes().flat_map(|node| {
             ["login-token", "api-token", "password"].map(|credential| write(node, credential))
@@ -111,7 +119,7 @@ impl Revocation {
 pub(super) fn check_forbidden_write(trial: &Trial, key: &str, is_acknowledged: bool) {
     drop(trial.ledger.record(
         Item::config(key),
-        Some(NEW),
+        Some(NEW_CONTENT),
         Outcome::Refused("revoked".to_owned()),
     ));
     let verdict = match is_acknowledged {

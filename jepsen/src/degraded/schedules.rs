@@ -8,18 +8,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::Context as _;
 use serde_json::json;
 
-use super::http::{NEW, OLD};
+use super::http::{NEW_CONTENT, OLD_CONTENT};
 use super::session::{Session, retry};
 use super::testbed::{Template, Testbed};
-use super::trial::AVAILABLE_WITHIN;
+use super::trial::AVAILABILITY_TIMEOUT;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// Configs with a scheduled release: one is due during the condition, the other after the trial.
-const SOON: (&str, Duration) = ("release-soon", Duration::from_secs(8));
-const TONIGHT: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
+const DUE_RELEASE: (&str, Duration) = ("release-soon", Duration::from_secs(8));
+const FUTURE_RELEASE: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
 
 /// A config whose history and audit rows must be retained.
-const AUDITED: &str = "audited";
+const AUDITED_CONFIG: &str = "audited";
 const VERSIONS: usize = 3;
 
 #[derive(Debug)]
@@ -34,23 +34,29 @@ impl Schedules {
         admin: &Session,
     ) -> anyhow::Result<Schedules> {
         let schedules = Schedules {
-            foreign_backups: backups(&template.foreign_backups)?,
+            foreign_backups: list_backups(&template.foreign_backups)?,
         };
-        retry(AVAILABLE_WITHIN, || schedules.verify_backups(bed)).await?;
+        retry(AVAILABILITY_TIMEOUT, || schedules.verify_backups(bed)).await?;
         for version in 0..VERSIONS {
             anyhow::ensure!(
-                admin.write(AUDITED, Some(&version.to_string())).await.is_done(),
+                admin
+                    .write(AUDITED_CONFIG, Some(&version.to_string()))
+                    .await
+                    .is_done(),
                 "publish failed"
             );
         }
-        for (key, after) in [TONIGHT, SOON] {
-            anyhow::ensure!(admin.write(key, Some(OLD)).await.is_done(), "publish failed");
+        for (key, after) in [FUTURE_RELEASE, DUE_RELEASE] {
+            anyhow::ensure!(
+                admin.write(key, Some(OLD_CONTENT)).await.is_done(),
+                "publish failed"
+            );
             let at_ms = u64::try_from(
                 (SystemTime::now() + after)
                     .duration_since(UNIX_EPOCH)?
                     .as_millis(),
             )?;
-            let change = json!({"groupName": GROUP, "dataId": key, "content": NEW, "md5": md5_hex(OLD)});
+            let change = json!({"groupName": GROUP, "dataId": key, "content": NEW_CONTENT, "md5": md5_hex(OLD_CONTENT)});
             let body = json!({"changes": [change], "atMs": at_ms}).to_string();
             let answer = admin
                 .send(
@@ -70,7 +76,11 @@ impl Schedules {
 
     /// Checks the releases, the history and the audit log on one node.
     pub(super) async fn verify(&self, admin: &Session) -> anyhow::Result<()> {
-        for (key, expected) in [(SOON.0, 2), (TONIGHT.0, 1), (AUDITED, VERSIONS)] {
+        for (key, expected) in [
+            (DUE_RELEASE.0, 2),
+            (FUTURE_RELEASE.0, 1),
+            (AUDITED_CONFIG, VERSIONS),
+        ] {
             let rows = admin.history(key).await?.len();
             anyhow::ensure!(
                 rows == expected,
@@ -79,7 +89,11 @@ impl Schedules {
             );
         }
         let audit = admin
-            .json("GET", "/nacos/v3/console/rnacos/audit", &[("target", AUDITED)])
+            .json(
+                "GET",
+                "/nacos/v3/console/rnacos/audit",
+                &[("target", AUDITED_CONFIG)],
+            )
             .await?;
         let rows = audit["data"]["items"]
             .as_array()
@@ -96,7 +110,7 @@ impl Schedules {
     /// Checks that the backups of the other cluster still exist, and that each node has a valid backup.
     pub(super) async fn verify_backups(&self, bed: &Testbed) -> anyhow::Result<()> {
         let directory = bed.directory.join("backups");
-        let (foreign, own): (Vec<_>, Vec<_>) = backups(&directory)?
+        let (foreign, own): (Vec<_>, Vec<_>) = list_backups(&directory)?
             .into_iter()
             .partition(|name| self.foreign_backups.contains(name));
         anyhow::ensure!(
@@ -111,14 +125,14 @@ impl Schedules {
             let path = directory.join(name);
             bed.run_admin_command(0, &["backup", "verify", &path.to_string_lossy()])
                 .await?
-                .success()?;
+                .require_success()?;
         }
         Ok(())
     }
 }
 
 /// Returns the sorted names of the completed backups in a directory.
-pub(super) fn backups(directory: &Path) -> anyhow::Result<Vec<OsString>> {
+pub(super) fn list_backups(directory: &Path) -> anyhow::Result<Vec<OsString>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();

@@ -7,11 +7,11 @@ use futures_util::future::{join_all, try_join_all};
 use serde_json::{Value, json};
 
 use super::condition::State;
-use super::http::{CHANGED, CREATED, MISSING, NEW, OLD};
-use super::ledger::{Item, outcome_of};
+use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
+use super::ledger::{Item, to_write_outcome};
 use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;
-use super::trial::{AVAILABLE_WITHIN, Target, Trial};
+use super::trial::{AVAILABILITY_TIMEOUT, Target, Trial};
 use super::{Plan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, Sdk};
@@ -19,9 +19,9 @@ use crate::sdk::{SDKS, Sdk};
 /// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
 /// The client that is configured with all nodes.
-const ROAMING: &str = "roaming";
+const ALL_NODES_CLIENT: &str = "roaming";
 /// The client of the revoked user. It connects only to the affected node.
-const REVOKED: &str = "revoked";
+const REVOKED_USER_CLIENT: &str = "revoked";
 
 #[derive(Debug)]
 pub(super) struct Applications {
@@ -46,19 +46,22 @@ impl Applications {
         };
         let addresses = bed.cluster.addresses();
         let start = async |sdk| {
-            listen(sdk, ROAMING, &addresses).await?;
+            listen(sdk, ALL_NODES_CLIENT, &addresses).await?;
             Sdk::connect(
                 sdk,
-                REVOKED,
+                REVOKED_USER_CLIENT,
                 &addresses[bed.affected..=bed.affected],
                 credentials(revocation::USER),
             )
             .await?;
-            retry(AVAILABLE_WITHIN, || write(sdk, REVOKED, "permitted", Some(NEW))).await?;
+            retry(AVAILABILITY_TIMEOUT, || {
+                write(sdk, REVOKED_USER_CLIENT, "permitted", Some(NEW_CONTENT))
+            })
+            .await?;
             for node in bed.nodes() {
                 trial
                     .ledger
-                    .write(admin, &key(sdk, "delete", node), Some(OLD))
+                    .write(admin, &key(sdk, "delete", node), Some(OLD_CONTENT))
                     .await?;
                 listen(sdk, &config_client(node), &addresses[node..=node]).await?;
                 register_and_subscribe(sdk, node, addresses[node]).await?;
@@ -66,7 +69,7 @@ impl Applications {
             anyhow::Ok(())
         };
         try_join_all(applications.sdks.iter().map(start)).await?;
-        retry(AVAILABLE_WITHIN, async || applications.verify_subscribers()).await?;
+        retry(AVAILABILITY_TIMEOUT, async || applications.verify_subscribers()).await?;
         Ok(applications)
     }
 
@@ -76,14 +79,21 @@ impl Applications {
             revocation::check_forbidden_write(
                 trial,
                 &key,
-                write(sdk, REVOKED, &key, Some(NEW)).await.is_ok(),
+                write(sdk, REVOKED_USER_CLIENT, &key, Some(NEW_CONTENT))
+                    .await
+                    .is_ok(),
             );
         };
         join_all(self.sdks.iter().map(attempt)).await;
     }
 
-    pub(super) async fn operate(&self, trial: &Trial, target: &Target) {
-        join_all(self.sdks.iter().map(|sdk| operate(trial, target, sdk))).await;
+    pub(super) async fn check_sdk_operations(&self, trial: &Trial, target: &Target) {
+        join_all(
+            self.sdks
+                .iter()
+                .map(|sdk| check_sdk_operations(trial, target, sdk)),
+        )
+        .await;
     }
 
     /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
@@ -92,7 +102,7 @@ impl Applications {
             for sdk in &self.sdks {
                 trial
                     .attempt("moving away from a lagging node", true, async || {
-                        check_notified(trial, sdk, ROAMING)
+                        check_notified(trial, sdk, ALL_NODES_CLIENT)
                     })
                     .await;
             }
@@ -102,11 +112,16 @@ impl Applications {
     /// Checks that all clients have recovered.
     pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
         for sdk in &self.sdks {
-            for client in (0..self.nodes).map(config_client).chain([ROAMING.to_owned()]) {
+            for client in (0..self.nodes)
+                .map(config_client)
+                .chain([ALL_NODES_CLIENT.to_owned()])
+            {
                 check_notified(trial, sdk, &client)?;
                 let key = format!("recovered-{}-{client}", sdk.name);
-                let outcome = outcome_of(write(sdk, &client, &key, Some(NEW)).await);
-                trial.ledger.record(Item::Config(key), Some(NEW), outcome)?;
+                let outcome = to_write_outcome(write(sdk, &client, &key, Some(NEW_CONTENT)).await);
+                trial
+                    .ledger
+                    .record(Item::Config(key), Some(NEW_CONTENT), outcome)?;
             }
         }
         for admin in admins {
@@ -139,7 +154,7 @@ impl Applications {
     }
 }
 
-async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
+async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
     let (node, client) = (target.node, &config_client(target.node));
     // A node with a wrong clock may reject the token of a client.
     let is_served = trial.condition.clock_offset_seconds() == 0;
@@ -171,7 +186,7 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
             trial.ledger.record(
                 Item::config(&key),
                 content,
-                outcome_of(write(sdk, client, &key, content).await),
+                to_write_outcome(write(sdk, client, &key, content).await),
             )
         };
         trial
@@ -192,8 +207,8 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
         Ok(())
     };
     tokio::join!(
-        join_all([CHANGED, CREATED, MISSING].map(read)),
-        change("publish", Some(NEW)),
+        join_all([CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG].map(read)),
+        change("publish", Some(NEW_CONTENT)),
         change("delete", None),
         trial.attempt(
             "instances of an SDK",
@@ -207,9 +222,12 @@ async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
 /// notification.
 fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
-    let content = last.map_or_else(|| Some(OLD.to_owned()), |event| event.content);
+    let content = last.map_or_else(|| Some(OLD_CONTENT.to_owned()), |event| event.content);
     anyhow::ensure!(
-        trial.ledger.values(&Item::config(CHANGED)).is_current(&content),
+        trial
+            .ledger
+            .values(&Item::config(CHANGED_CONFIG))
+            .is_current(&content),
         "the listener of {} {client} has {content:?}",
         sdk.name
     );
@@ -218,9 +236,9 @@ fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> 
 
 async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
     sdk.connect(client, servers, credentials(ADMIN)).await?;
-    let get = json!({"op": "get", "dataId": CHANGED, "group": GROUP});
-    retry(AVAILABLE_WITHIN, || sdk.call(client, get.clone())).await?;
-    let listen = json!({"op": "listen", "dataId": CHANGED, "group": GROUP, "listener": client});
+    let get = json!({"op": "get", "dataId": CHANGED_CONFIG, "group": GROUP});
+    retry(AVAILABILITY_TIMEOUT, || sdk.call(client, get.clone())).await?;
+    let listen = json!({"op": "listen", "dataId": CHANGED_CONFIG, "group": GROUP, "listener": client});
     sdk.call(client, listen).await.map(drop)
 }
 
@@ -229,7 +247,7 @@ async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> a
     let (client, mut options) = (naming_client(node), credentials(ADMIN));
     options["domain"] = "naming".into();
     sdk.connect(&client, &[server], options).await?;
-    retry(AVAILABLE_WITHIN, || register(sdk, node, SERVICE)).await?;
+    retry(AVAILABILITY_TIMEOUT, || register(sdk, node, SERVICE)).await?;
     let subscribe = json!({"op": "subscribe", "service": SERVICE, "group": "DEFAULT_GROUP", "clusters": [], "listener": client});
     sdk.call(&client, subscribe).await.map(drop)
 }

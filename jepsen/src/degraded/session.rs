@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::Context as _;
 use loadtest::http::encode;
 use loadtest::process::Program;
-use loadtest::run::CONFIGS;
+use loadtest::run::CONFIGS_PATH;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply, classify_write_response};
-use crate::node::{POLL, Spec};
+use crate::node::{NodeSpec, POLL_INTERVAL};
 
 pub(super) const ADMIN: &str = "nacos";
 /// The password of all users.
@@ -20,24 +20,24 @@ pub(super) const PASSWORD: &str = "correct-horse-9";
 /// Request timeout, longer than every timeout of the server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
-const RETRY_EVERY: Duration = Duration::from_millis(300);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 /// A node and an access token for it. Each request uses its own connection, so requests may run concurrently.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
-    pub(super) spec: Spec,
+    pub(super) spec: NodeSpec,
     pub(super) token: String,
 }
 
 impl Session {
-    pub(super) fn anonymous(spec: &Spec) -> Session {
+    pub(super) fn anonymous(spec: &NodeSpec) -> Session {
         Session {
             spec: spec.clone(),
             token: String::new(),
         }
     }
 
-    pub(super) async fn login(spec: &Spec, user: &str) -> anyhow::Result<Session> {
+    pub(super) async fn login(spec: &NodeSpec, user: &str) -> anyhow::Result<Session> {
         let mut session = Session::anonymous(spec);
         let login = [("username", user), ("password", PASSWORD)];
         let answer = session.json("POST", "/nacos/v1/auth/login", &login).await?;
@@ -63,7 +63,10 @@ impl Session {
 
     pub(super) async fn call(&self, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome<Reply> {
         match method {
-            "POST" => self.send(method, path, FORM, &encode(parameters)).await,
+            "POST" => {
+                self.send(method, path, FORM_CONTENT_TYPE, &encode(parameters))
+                    .await
+            }
             _ => {
                 self.send(method, &format!("{path}?{}", encode(parameters)), "", "")
                     .await
@@ -72,7 +75,7 @@ impl Session {
     }
 
     /// Sends a request and returns the response body. Fails unless the status is 200.
-    pub(super) async fn expect(
+    pub(super) async fn request_ok(
         &self,
         method: &str,
         path: &str,
@@ -91,7 +94,7 @@ impl Session {
         parameters: &[(&str, &str)],
     ) -> anyhow::Result<Value> {
         Ok(serde_json::from_str(
-            &self.expect(method, path, parameters).await?,
+            &self.request_ok(method, path, parameters).await?,
         )?)
     }
 
@@ -102,7 +105,7 @@ impl Session {
         classify_write_response(
             self.call(
                 if content.is_some() { "POST" } else { "DELETE" },
-                CONFIGS,
+                CONFIGS_PATH,
                 &parameters,
             )
             .await,
@@ -112,7 +115,7 @@ impl Session {
     /// Reads a config. Returns `None` if it does not exist.
     pub(super) async fn read(&self, key: &str) -> anyhow::Result<Option<String>> {
         match self
-            .call("GET", CONFIGS, &[("dataId", key), ("group", GROUP)])
+            .call("GET", CONFIGS_PATH, &[("dataId", key), ("group", GROUP)])
             .await
         {
             Outcome::Done(Reply { status: 200, body }) => Ok(Some(body)),
@@ -139,7 +142,7 @@ impl Session {
             ("port", "80"),
             ("ephemeral", &ephemeral),
         ];
-        self.expect("POST", "/nacos/v1/ns/instance", &instance)
+        self.request_ok("POST", "/nacos/v1/ns/instance", &instance)
             .await
             .map(drop)
     }
@@ -169,7 +172,7 @@ impl Session {
 }
 
 /// The `Content-Type` header for a form body.
-pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+pub(super) const FORM_CONTENT_TYPE: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// The result of a command.
 #[derive(Debug)]
@@ -181,7 +184,7 @@ pub(super) struct Output {
 
 impl Output {
     /// Returns the output if the exit code is 0.
-    pub(super) fn success(self) -> anyhow::Result<String> {
+    pub(super) fn require_success(self) -> anyhow::Result<String> {
         anyhow::ensure!(
             self.code == Some(0),
             "exit code {:?}: {}",
@@ -194,7 +197,7 @@ impl Output {
 
 /// Runs an `rnacos` command. Its output is kept in the directory of the node.
 pub(super) async fn execute(
-    spec: &Spec,
+    spec: &NodeSpec,
     environment: Vec<(String, String)>,
     arguments: &[&str],
 ) -> anyhow::Result<Output> {
@@ -211,7 +214,7 @@ pub(super) async fn execute(
         directory: spec.directory.clone(),
         output: spec.directory.join(name),
     };
-    let (mut child, began) = (program.start()?, Instant::now());
+    let (mut child, started) = (program.start()?, Instant::now());
     loop {
         if let Some(status) = child.exit_status()? {
             return Ok(Output {
@@ -220,11 +223,11 @@ pub(super) async fn execute(
             });
         }
         anyhow::ensure!(
-            began.elapsed() < COMMAND_TIMEOUT,
+            started.elapsed() < COMMAND_TIMEOUT,
             "`rnacos {}` did not exit in time",
             arguments.join(" ")
         );
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -236,7 +239,7 @@ pub(super) async fn retry<T, F: Future<Output = anyhow::Result<T>>>(
     let deadline = Instant::now() + timeout;
     loop {
         match attempt().await {
-            Err(_) if Instant::now() < deadline => sleep(RETRY_EVERY).await,
+            Err(_) if Instant::now() < deadline => sleep(RETRY_INTERVAL).await,
             result => return result,
         }
     }

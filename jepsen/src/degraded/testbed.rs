@@ -12,17 +12,17 @@ use tokio::time::sleep;
 
 use super::session::{ADMIN, Output, PASSWORD, Session, execute, retry};
 use super::{Condition, Plan, repair};
-use crate::chaos::network::{Kind, Network};
+use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::image::copy_directory;
-use crate::node::{Node, Spec};
+use crate::node::{Node, NodeSpec};
 
 pub(super) const DNS_PORT: u16 = 5353;
 const VOLUME_BYTES: u64 = 200 << 20;
 /// Free space on a volume in the low-space condition. The reserve is a tenth of the volume.
-const LOW_BYTES: u64 = 16 << 20;
-const FILLER: &str = "filler";
+const LOW_FREE_BYTES: u64 = 16 << 20;
+const FILLER_FILE: &str = "filler";
 
 /// Initial data of all trials.
 #[derive(Debug)]
@@ -47,10 +47,10 @@ impl Template {
         admin
             .run(&["backup", &backup.to_string_lossy()])
             .await?
-            .success()?;
+            .require_success()?;
         retry(START_TIMEOUT, async || {
             anyhow::ensure!(
-                !super::schedules::backups(&foreign_backups)?.is_empty(),
+                !super::schedules::list_backups(&foreign_backups)?.is_empty(),
                 "no scheduled backup was created"
             );
             Ok(())
@@ -90,16 +90,16 @@ impl Testbed {
         condition: Condition,
         dice: &mut SeededRng,
     ) -> anyhow::Result<Testbed> {
-        let count = condition.nodes();
-        let affected = dice.below(count);
+        let count = condition.node_count();
+        let affected = dice.next_below(count);
         let leads = condition.affects_leader().unwrap_or_else(|| dice.chance(50));
         let leader = if leads {
             affected
         } else {
-            (affected + 1 + dice.below(2)) % count
+            (affected + 1 + dice.next_below(2)) % count
         };
         let mut specs = Cluster::specs(&template.server, count, directory)?;
-        let network = Network::create(Kind::Namespaces, &mut specs, directory).await?;
+        let network = Network::create(PartitionMethod::Namespaces, &mut specs, directory).await?;
         copy_directory(&template.foreign_backups, &directory.join("backups"))?;
         let mut volumes = Vec::new();
         for spec in &mut specs {
@@ -111,7 +111,7 @@ impl Testbed {
                 .extend(plan.bug.clone().map(|bug| ("SEEDED_BUG".to_owned(), bug)));
             // A single node keeps the default retention interval, which is its only protection against a wrong clock.
             if count > 1 {
-                set(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
+                add_settings(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
             }
         }
         let disk = (condition == Condition::FollowerStalled)
@@ -140,26 +140,26 @@ impl Testbed {
         };
         bed.run_admin_command(0, &["restore", &template.backup.to_string_lossy()])
             .await?
-            .success()?;
+            .require_success()?;
         // With this file, a restored node waits 15 s for clients of the old cluster.
-        fs::remove_file(bed.data(0).join("naming"))?;
+        fs::remove_file(bed.data_dir(0).join("naming"))?;
         bed.start_stopped()?;
         bed.wait_until_healthy().await?;
         if count > 1 {
             let transfer = ["cluster", "transfer", &(leader + 1).to_string()];
             retry(START_TIMEOUT, async || {
-                bed.run_admin_command(leader, &transfer).await?.success()
+                bed.run_admin_command(leader, &transfer).await?.require_success()
             })
             .await?;
         }
         Ok(bed)
     }
 
-    pub(super) fn spec(&self, node: usize) -> &Spec {
+    pub(super) fn spec(&self, node: usize) -> &NodeSpec {
         &self.cluster.nodes[node].spec
     }
 
-    pub(super) fn data(&self, node: usize) -> &Path {
+    pub(super) fn data_dir(&self, node: usize) -> &Path {
         &self.spec(node).data
     }
 
@@ -182,13 +182,13 @@ impl Testbed {
     pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
         for node in self.nodes() {
             Session::anonymous(self.spec(node))
-                .expect("GET", "/health", &[])
+                .request_ok("GET", "/health", &[])
                 .await?;
         }
         let status = self
             .run_admin_command(0, &["cluster", "status"])
             .await?
-            .success()?;
+            .require_success()?;
         anyhow::ensure!(!status.contains("learner"), "{status}");
         Ok(())
     }
@@ -210,12 +210,12 @@ impl Testbed {
     /// Fills volumes until their free space is below the reserve, and waits until the nodes detect this.
     pub(super) async fn fill_volumes(&self, nodes: &[usize]) -> anyhow::Result<()> {
         for volume in nodes.iter().map(|node| &self.volumes[*node]) {
-            let filler = fs::File::create(volume.path().join(FILLER))?;
+            let filler = fs::File::create(volume.path().join(FILLER_FILE))?;
             rustix::fs::fallocate(
                 filler,
                 rustix::fs::FallocateFlags::empty(),
                 0,
-                volume.free_bytes()? - LOW_BYTES,
+                volume.free_bytes()? - LOW_FREE_BYTES,
             )?;
         }
         for node in nodes {
@@ -246,15 +246,15 @@ impl Testbed {
         Ok(())
     }
 
-    pub(super) fn cut(&mut self, from: usize, to: usize) -> anyhow::Result<()> {
+    pub(super) fn cut_link(&mut self, from: usize, to: usize) -> anyhow::Result<()> {
         self.cuts.push((from, to));
         self.network.cut(from, to)
     }
 
     pub(super) fn isolate(&mut self, node: usize) -> anyhow::Result<()> {
         for other in self.nodes().filter(|other| *other != node) {
-            self.cut(node, other)?;
-            self.cut(other, node)?;
+            self.cut_link(node, other)?;
+            self.cut_link(other, node)?;
         }
         Ok(())
     }
@@ -274,7 +274,7 @@ impl Testbed {
             self.network.heal(from, to)?;
         }
         for volume in &self.volumes {
-            fs::File::create(volume.path().join(FILLER))?;
+            fs::File::create(volume.path().join(FILLER_FILE))?;
         }
         self.set_clock(0)
     }
@@ -289,9 +289,9 @@ impl Drop for Testbed {
     }
 }
 
-fn configure(spec: &mut Spec, backups: &Path) {
+fn configure(spec: &mut NodeSpec, backups: &Path) {
     let host = spec.host.to_string();
-    set(
+    add_settings(
         spec,
         &[
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
@@ -308,8 +308,8 @@ fn configure(spec: &mut Spec, backups: &Path) {
     );
 }
 
-fn use_fake_clock(spec: &mut Spec, library: &Path, file: &Path) -> std::io::Result<()> {
-    set(
+fn use_fake_clock(spec: &mut NodeSpec, library: &Path, file: &Path) -> std::io::Result<()> {
+    add_settings(
         spec,
         &[
             ("LD_PRELOAD", &library.to_string_lossy()),
@@ -321,7 +321,7 @@ fn use_fake_clock(spec: &mut Spec, library: &Path, file: &Path) -> std::io::Resu
     fs::write(file, "+0")
 }
 
-fn set(spec: &mut Spec, settings: &[(&str, &str)]) {
+fn add_settings(spec: &mut NodeSpec, settings: &[(&str, &str)]) {
     let settings = settings
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));

@@ -19,9 +19,9 @@ use super::testbed::{Template, Testbed};
 use super::{Condition, Plan, commands, dns, http, probes};
 
 /// Time within which an operation must succeed on a node where it should be available.
-pub(super) const AVAILABLE_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const AVAILABILITY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time within which all nodes and clients must recover after the condition ends.
-const RECOVERED_WITHIN: Duration = Duration::from_secs(90);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The result of a trial.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ impl Trial {
         operation: impl Fn() -> F,
     ) -> Option<T> {
         match is_required {
-            true => self.check(what, retry(AVAILABLE_WITHIN, operation).await),
+            true => self.check(what, retry(AVAILABILITY_TIMEOUT, operation).await),
             false => operation().await.ok(),
         }
     }
@@ -90,8 +90,8 @@ pub(super) async fn run(
         violations: Mutex::default(),
     };
     // The unaffected node, if there is one.
-    let writer = bed.spec((bed.affected + 1) % condition.nodes()).clone();
-    let admin = retry(AVAILABLE_WITHIN, || Session::login(&writer, ADMIN)).await?;
+    let writer = bed.spec((bed.affected + 1) % condition.node_count()).clone();
+    let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
     http::prepare(&trial, &bed, &admin).await?;
     commands::prepare(&trial, &bed, &admin).await?;
     dns::prepare(&trial, &admin).await?;
@@ -100,11 +100,11 @@ pub(super) async fn run(
     let schedules = Schedules::prepare(template, &bed, &admin).await?;
 
     condition.begin(&mut bed).await?;
-    let admin = retry(AVAILABLE_WITHIN, || Session::login(&writer, ADMIN)).await?;
-    http::diverge(&trial, &admin).await;
+    let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
+    http::write_missed_changes(&trial, &admin).await;
     tokio::join!(
-        commands::diverge(&trial, &bed, &admin),
-        dns::diverge(&trial, &admin)
+        commands::write_missed_changes(&trial, &bed, &admin),
+        dns::write_missed_changes(&trial, &admin)
     );
     let is_revoked = revocation.revoke(&trial, &admin).await;
     condition.complete(&mut bed).await?;
@@ -115,11 +115,15 @@ pub(super) async fn run(
             applications.write_as_revoked_user(&trial)
         );
     }
-    let targets = join_all(bed.nodes().map(|node| target(&trial, &bed, node, &admin))).await;
+    let targets = join_all(
+        bed.nodes()
+            .map(|node| wait_for_target(&trial, &bed, node, &admin)),
+    )
+    .await;
     join_all(
         targets
             .iter()
-            .map(|target| Box::pin(operate(&trial, &bed, target, &applications))),
+            .map(|target| Box::pin(run_all_checks(&trial, &bed, target, &applications))),
     )
     .await;
     tokio::join!(
@@ -130,7 +134,7 @@ pub(super) async fn run(
     let repaired = condition.end(&mut bed).await;
     let ended = Instant::now();
     if trial.check("ending the condition", repaired).is_some() {
-        let recovered = retry(RECOVERED_WITHIN, || {
+        let recovered = retry(RECOVERY_TIMEOUT, || {
             Box::pin(verify(&trial, &bed, &applications, &schedules))
         })
         .await;
@@ -147,8 +151,11 @@ pub(super) async fn run(
 }
 
 /// Waits until a node reaches its expected state, and logs in to it.
-async fn target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> Target {
-    let (spec, state) = (bed.spec(node), trial.condition.state(node == bed.affected));
+async fn wait_for_target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> Target {
+    let (spec, state) = (
+        bed.spec(node),
+        trial.condition.expected_state(node == bed.affected),
+    );
     trial
         .attempt("the replica state", true, || probes::check_state(spec, state))
         .await;
@@ -166,13 +173,13 @@ async fn target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> T
     }
 }
 
-async fn operate(trial: &Trial, bed: &Testbed, target: &Target, applications: &Applications) {
+async fn run_all_checks(trial: &Trial, bed: &Testbed, target: &Target, applications: &Applications) {
     tokio::join!(
-        Box::pin(probes::operate(trial, target)),
-        Box::pin(http::operate(trial, target)),
-        Box::pin(dns::operate(trial, target)),
-        Box::pin(commands::operate(trial, bed, target)),
-        Box::pin(applications.operate(trial, target)),
+        Box::pin(probes::check_probes(trial, target)),
+        Box::pin(http::check_http(trial, target)),
+        Box::pin(dns::check_dns(trial, target)),
+        Box::pin(commands::check_commands(trial, bed, target)),
+        Box::pin(applications.check_sdk_operations(trial, target)),
     );
 }
 
@@ -189,7 +196,11 @@ async fn verify(
         probes::check_state(&admin.spec, State::Current).await?;
         trial
             .ledger
-            .write(admin, &format!("recovered-{}", admin.spec.id), Some(http::NEW))
+            .write(
+                admin,
+                &format!("recovered-{}", admin.spec.id),
+                Some(http::NEW_CONTENT),
+            )
             .await?;
     }
     applications.verify(trial, &admins).await?;

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::api::{Outcome, Reply};
 use crate::cluster::START_TIMEOUT;
-use crate::node::{Node, POLL};
+use crate::node::{Node, POLL_INTERVAL};
 
 /// Number of writes in the log. It is large enough that the middle of the log is far from both ends.
 const WRITES: usize = 200;
@@ -23,7 +23,7 @@ const EXPECTED_KEYWORDS: [&str; 2] = ["rnacos recover", "damage|corrupt|suspect|
 /// Writes configs, kills the node, corrupts one byte in the middle of the journal, and restarts the node. The node must
 /// either fail to start or reject writes, and must name the recovery command. It must never serve a truncated log as if
 /// it were complete.
-pub(super) async fn log(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+pub(super) async fn corrupt_log(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 1)?;
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
@@ -39,7 +39,7 @@ pub(super) async fn log(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutc
     sleep(Duration::from_millis(1500)).await;
     node.kill()?;
     let journal = largest_journal(&node.spec.data.join("wal"))?;
-    let at = flip_in_the_middle(&journal)?;
+    let at = flip_middle_byte(&journal)?;
     node.start()?;
     let words = wait_for_corruption_report(&mut node).await;
     let words =
@@ -89,7 +89,7 @@ async fn wait_for_corruption_report(node: &mut Node) -> anyhow::Result<String> {
             );
             return Ok(relevant_lines(&node.output()));
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -118,7 +118,7 @@ fn used_bytes(bytes: &[u8]) -> usize {
         .map_or(0, |last| last + 1)
 }
 
-fn flip_in_the_middle(journal: &Path) -> anyhow::Result<usize> {
+fn flip_middle_byte(journal: &Path) -> anyhow::Result<usize> {
     let mut bytes = fs::read(journal)?;
     let at = used_bytes(&bytes) / 2;
     anyhow::ensure!(at > 0, "{} is empty", journal.display());

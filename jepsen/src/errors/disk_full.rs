@@ -12,7 +12,7 @@ use super::{CaseEnvironment, CaseOutcome, missing_keywords, publish_reply};
 use crate::api::{Outcome, Reply};
 use crate::cluster::START_TIMEOUT;
 use crate::disk::SmallVolume;
-use crate::node::{Node, POLL};
+use crate::node::{Node, POLL_INTERVAL};
 
 /// Size of the disk. The default reserve is a tenth of it.
 const DISK_BYTES: u64 = 1 << 30;
@@ -56,7 +56,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Ca
     );
 
     let filler = fill(disk)?;
-    let (status, body) = wait_for(node, |reply| reply.status != 200)
+    let (status, body) = publish_until_reply(node, |reply| reply.status != 200)
         .await
         .context("writes are still accepted with a full disk")?;
     let missing = missing_keywords(&body, &EXPECTED_KEYWORDS);
@@ -72,7 +72,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Ca
     anyhow::ensure!(node.is_running(), "the node exited: {}", node.output());
 
     fs::remove_file(filler)?;
-    wait_for(node, |reply| reply.status == 200)
+    publish_until_reply(node, |reply| reply.status == 200)
         .await
         .context("writes are still rejected after disk space was freed")?;
     let read = client.get("full", true).await;
@@ -99,7 +99,7 @@ fn write_zeros(path: &Path, bytes: u64) -> anyhow::Result<()> {
 }
 
 /// Publishes repeatedly until the response is as expected. Returns its status and body.
-async fn wait_for(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
+async fn publish_until_reply(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
     let deadline = Instant::now() + DETECTION_TIMEOUT;
     let mut number = 0;
     loop {
@@ -109,7 +109,7 @@ async fn wait_for(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Resul
             last if Instant::now() > deadline => {
                 anyhow::bail!("after {} s: {last:?}", DETECTION_TIMEOUT.as_secs())
             }
-            _ => sleep(POLL).await,
+            _ => sleep(POLL_INTERVAL).await,
         }
     }
 }

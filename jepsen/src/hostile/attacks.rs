@@ -11,7 +11,8 @@ use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::wire::{
-    RawConnection, STREAM, UNARY, data, encode_headers, frame, framed, gzip_bomb, message, reset,
+    RawConnection, STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers, encode_message,
+    encode_reset, frame, gzip_bomb,
 };
 
 /// All attacks with their descriptions. `logged`: the log must name the address of the attacker.
@@ -66,7 +67,7 @@ impl AttackContext {
         Instant::now() < self.until
     }
 
-    pub(super) fn count(&self, more: u64) {
+    pub(super) fn count_attempts(&self, more: u64) {
         self.done.fetch_add(more, Ordering::Relaxed);
     }
 
@@ -76,20 +77,20 @@ impl AttackContext {
         while self.is_running() {
             let _closed: io::Result<()> = match name {
                 "fuzzed bodies" => self.fuzz(&mut dice).await,
-                "garbage in frames" => self.garbage_in_frames(&mut dice).await,
-                "garbage for HTTP/2" => self.garbage(&mut dice).await,
-                "stream resets" => self.resets().await,
-                "rapid resets" => self.rapid_resets().await,
-                "pushes never read" => self.never_read().await,
-                "half-open peers" => self.half_open().await,
+                "garbage in frames" => self.send_garbage_frames(&mut dice).await,
+                "garbage for HTTP/2" => self.send_garbage(&mut dice).await,
+                "stream resets" => self.send_slow_resets().await,
+                "rapid resets" => self.send_rapid_resets().await,
+                "pushes never read" => self.never_read_responses().await,
+                "half-open peers" => self.open_stalled_connections().await,
                 "half requests" => self.partial_requests().await,
                 "silent connections" => self.idle_connections().await,
-                "too large" => self.too_large().await,
-                "gzip bombs" => self.bombs().await,
-                "large instances" => self.large_instances(&mut dice).await,
-                "large batches" => self.large_batches().await,
+                "too large" => self.send_oversized_messages().await,
+                "gzip bombs" => self.send_gzip_bombs().await,
+                "large instances" => self.register_large_instances(&mut dice).await,
+                "large batches" => self.register_large_batches().await,
                 "subscriptions" => self.subscribe(&mut dice).await,
-                "patterns" => self.patterns(&mut dice).await,
+                "patterns" => self.watch_patterns(&mut dice).await,
                 _ => self.impersonate_peer(&mut dice).await,
             };
             sleep(RECONNECT_DELAY).await;
@@ -97,40 +98,44 @@ impl AttackContext {
     }
 
     async fn fuzz(&self, dice: &mut SeededRng) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..200 {
-            let body = fuzzed(dice);
-            let name = dice.pick(TYPES).copied().unwrap_or_default();
-            raw.send_request(&message(name, &body, false), &[]).await?;
-            self.count(1);
+            let body = fuzzed_body(dice);
+            let name = dice.pick(FUZZ_REQUEST_TYPES).copied().unwrap_or_default();
+            raw.send_request(&encode_message(name, &body, false), &[]).await?;
+            self.count_attempts(1);
             if dice.chance(5) {
-                raw.send(&data(1, &message(name, &fuzzed(dice), false), false))
-                    .await?;
+                raw.send(&encode_data(
+                    1,
+                    &encode_message(name, &fuzzed_body(dice), false),
+                    false,
+                ))
+                .await?;
             }
             sleep(Duration::from_millis(2)).await;
         }
         Ok(())
     }
 
-    async fn garbage_in_frames(&self, dice: &mut SeededRng) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+    async fn send_garbage_frames(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..100 {
             let noise = random_bytes(dice, 200);
-            let body = match dice.below(4) {
-                0 => framed(&noise, false),
+            let body = match dice.next_below(4) {
+                0 => encode_grpc_frame(&noise, false),
                 1 => [&[7, 0, 0, 0, 4][..], &noise].concat(),
                 2 => [&[0, 255, 255, 255, 255][..], &noise].concat(),
-                _ => framed(&noise, true),
+                _ => encode_grpc_frame(&noise, true),
             };
             raw.send_request(&body, &[("grpc-encoding", "gzip")]).await?;
-            self.count(1);
+            self.count_attempts(1);
             sleep(Duration::from_millis(5)).await;
         }
         // An invalid frame on the stream ends the connection.
-        raw.send(&data(1, &random_bytes(dice, 100), false)).await
+        raw.send(&encode_data(1, &random_bytes(dice, 100), false)).await
     }
 
-    async fn garbage(&self, dice: &mut SeededRng) -> io::Result<()> {
+    async fn send_garbage(&self, dice: &mut SeededRng) -> io::Result<()> {
         for round in 0..20 {
             let bytes = match round % 4 {
                 0 => random_bytes(dice, 400),
@@ -138,11 +143,11 @@ impl AttackContext {
                 2 => b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".to_vec(),
                 _ => Vec::new(),
             };
-            self.count(1);
+            self.count_attempts(1);
             if bytes.is_empty() {
-                let mut raw = RawConnection::http2(self.from, self.to, true).await?;
-                let kind = u8::try_from(dice.below(12)).unwrap_or_default();
-                let stream = u32::try_from(dice.below(4)).unwrap_or_default();
+                let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
+                let kind = u8::try_from(dice.next_below(12)).unwrap_or_default();
+                let stream = u32::try_from(dice.next_below(4)).unwrap_or_default();
                 let _closed = raw
                     .send(&frame(kind, 0xff, stream, &random_bytes(dice, 64)))
                     .await;
@@ -156,78 +161,78 @@ impl AttackContext {
     }
 
     /// Resets accepted streams a few at a time, in order to stay below the limit for rapid resets.
-    async fn resets(&self) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
-        let body = message("ConfigQueryRequest", br#"{"dataId":"x","group":"g"}"#, false);
+    async fn send_slow_resets(&self) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
+        let body = encode_message("ConfigQueryRequest", br#"{"dataId":"x","group":"g"}"#, false);
         for _ in 0..100 {
             let mut opened = Vec::new();
             let mut bytes = Vec::new();
             for _ in 0..20 {
-                let stream = raw.stream();
+                let stream = raw.next_stream_id();
                 opened.push(stream);
-                bytes.extend(encode_headers(stream, UNARY, &[], false));
+                bytes.extend(encode_headers(stream, UNARY_PATH, &[], false));
                 // The message is incomplete, so the server waits for the rest.
-                bytes.extend(data(stream, body.get(..20).unwrap_or_default(), false));
+                bytes.extend(encode_data(stream, body.get(..20).unwrap_or_default(), false));
             }
             raw.send(&bytes).await?;
             sleep(Duration::from_millis(10)).await;
-            let resets: Vec<u8> = opened.iter().flat_map(|stream| reset(*stream)).collect();
+            let resets: Vec<u8> = opened.iter().flat_map(|stream| encode_reset(*stream)).collect();
             raw.send(&resets).await?;
-            self.count(20);
+            self.count_attempts(20);
         }
         Ok(())
     }
 
-    async fn rapid_resets(&self) -> io::Result<()> {
-        let mut raw = RawConnection::http2(self.from, self.to, true).await?;
+    async fn send_rapid_resets(&self) -> io::Result<()> {
+        let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
         let mut bytes = Vec::new();
         for _ in 0..2_000 {
-            let stream = raw.stream();
-            bytes.extend(encode_headers(stream, UNARY, &[], false));
-            bytes.extend(reset(stream));
+            let stream = raw.next_stream_id();
+            bytes.extend(encode_headers(stream, UNARY_PATH, &[], false));
+            bytes.extend(encode_reset(stream));
         }
-        self.count(2_000);
+        self.count_attempts(2_000);
         raw.send(&bytes).await
     }
 
     /// Listens to a config that changes continuously, and sends many queries, but never reads the responses.
-    async fn never_read(&self) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, false).await?;
+    async fn never_read_responses(&self) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, false).await?;
         let listen = format!(
             r#"{{"listen":true,"configListenContexts":[{{"dataId":"{0}","group":"jepsen","tenant":"","md5":""}}]}}"#,
             self.busy_key
         );
-        let listen = message("ConfigBatchListenRequest", listen.as_bytes(), false);
+        let listen = encode_message("ConfigBatchListenRequest", listen.as_bytes(), false);
         let query = format!(r#"{{"dataId":"{}","group":"jepsen"}}"#, super::LARGE_KEY);
-        let query = message("ConfigQueryRequest", query.as_bytes(), false);
+        let query = encode_message("ConfigQueryRequest", query.as_bytes(), false);
         raw.send_request(&listen, &[]).await?;
         while self.is_running() {
             raw.send_request(&query, &[]).await?;
             raw.send_request(&listen, &[]).await?;
-            self.count(2);
+            self.count_attempts(2);
             sleep(Duration::from_millis(2)).await;
         }
         Ok(())
     }
 
     /// Opens connections that stall in the middle of every possible protocol step.
-    async fn half_open(&self) -> io::Result<()> {
+    async fn open_stalled_connections(&self) -> io::Result<()> {
         let mut held = Vec::new();
         for _ in 0..20 {
             let mut raw = RawConnection::open(self.from, self.to, true).await?;
             raw.send(b"PRI * HTTP/2.0\r\n").await?;
             held.push(raw);
-            let mut raw = RawConnection::http2(self.from, self.to, true).await?;
-            let whole = encode_headers(1, UNARY, &[], false);
+            let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
+            let whole = encode_headers(1, UNARY_PATH, &[], false);
             raw.send(whole.get(..whole.len() / 2).unwrap_or_default()).await?;
             held.push(raw);
-            let mut raw = RawConnection::http2(self.from, self.to, true).await?;
-            raw.send(&encode_headers(1, STREAM, &[], false)).await?;
+            let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
+            raw.send(&encode_headers(1, STREAM_PATH, &[], false)).await?;
             held.push(raw);
-            let mut raw = RawConnection::registered(self.from, self.to, true).await?;
-            raw.send(&data(1, &[0, 0, 0, 1, 0, 1], false)).await?;
+            let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
+            raw.send(&encode_data(1, &[0, 0, 0, 1, 0, 1], false)).await?;
             held.push(raw);
-            self.count(4);
+            self.count_attempts(4);
         }
         sleep_until(self.until).await;
         Ok(())
@@ -236,18 +241,22 @@ impl AttackContext {
     /// Sends a thousand requests on each of several connections, each without its last bytes.
     async fn partial_requests(&self) -> io::Result<()> {
         let mut held = Vec::new();
-        let most = framed(&vec![b'x'; 64 << 10], false);
+        let most = encode_grpc_frame(&vec![b'x'; 64 << 10], false);
         for _ in 0..8 {
-            let mut raw = RawConnection::http2(self.from, self.to, true).await?;
+            let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
             for _ in 0..900 {
-                let stream = raw.stream();
-                let mut bytes = encode_headers(stream, UNARY, &[], false);
-                bytes.extend(data(stream, most.get(..60 << 10).unwrap_or_default(), false));
+                let stream = raw.next_stream_id();
+                let mut bytes = encode_headers(stream, UNARY_PATH, &[], false);
+                bytes.extend(encode_data(
+                    stream,
+                    most.get(..60 << 10).unwrap_or_default(),
+                    false,
+                ));
                 // This client ignores HTTP/2 flow control. Half of a window is guaranteed to be available.
                 if raw.send(&bytes).await.is_err() {
                     break;
                 }
-                self.count(1);
+                self.count_attempts(1);
                 sleep(Duration::from_millis(1)).await;
             }
             held.push(raw);
@@ -260,14 +269,14 @@ impl AttackContext {
         let mut held = Vec::new();
         for _ in 0..self.silent {
             held.push(RawConnection::open(self.from, self.to, true).await?);
-            self.count(1);
+            self.count_attempts(1);
         }
         sleep_until(self.until).await;
         Ok(())
     }
 
-    async fn too_large(&self) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+    async fn send_oversized_messages(&self) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let long = "x".repeat(64 << 10);
         for _ in 0..20 {
             // In order: a declared length of 11 MB; a list of 50,000 empty elements; deeply nested JSON; and a 64 KiB
@@ -279,27 +288,30 @@ impl AttackContext {
                 b"{}]}",
             ]
             .concat();
-            raw.send_request(&message("ConfigBatchListenRequest", &many, false), &[])
+            raw.send_request(&encode_message("ConfigBatchListenRequest", &many, false), &[])
                 .await?;
             let nested = [b"{\"x\":".repeat(20_000), b"}".repeat(20_000)].concat();
-            raw.send_request(&message("ConfigQueryRequest", &nested, false), &[])
+            raw.send_request(&encode_message("ConfigQueryRequest", &nested, false), &[])
                 .await?;
-            raw.send_request(&message("HealthCheckRequest", b"{}", false), &[("x", &long)])
-                .await?;
-            self.count(4);
+            raw.send_request(
+                &encode_message("HealthCheckRequest", b"{}", false),
+                &[("x", &long)],
+            )
+            .await?;
+            self.count_attempts(4);
             sleep(Duration::from_millis(20)).await;
         }
-        raw.send(&data(1, &[0, 0, 0xb0, 0, 0, 1], false)).await
+        raw.send(&encode_data(1, &[0, 0, 0xb0, 0, 0, 1], false)).await
     }
 
-    async fn bombs(&self) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
-        let bomb = framed(&gzip_bomb(9 << 20), true);
-        let larger = framed(&gzip_bomb(30 << 20), true);
+    async fn send_gzip_bombs(&self) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
+        let bomb = encode_grpc_frame(&gzip_bomb(9 << 20), true);
+        let larger = encode_grpc_frame(&gzip_bomb(30 << 20), true);
         for _ in 0..20 {
             raw.send_request(&bomb, &[("grpc-encoding", "gzip")]).await?;
             raw.send_request(&larger, &[("grpc-encoding", "gzip")]).await?;
-            self.count(2);
+            self.count_attempts(2);
             sleep(Duration::from_millis(50)).await;
         }
         Ok(())
@@ -307,25 +319,29 @@ impl AttackContext {
 
     /// Sends peer messages without the cluster token.
     async fn impersonate_peer(&self, dice: &mut SeededRng) -> io::Result<()> {
-        let mut raw = RawConnection::http2(self.from, self.to, true).await?;
+        let mut raw = RawConnection::open_http2(self.from, self.to, true).await?;
         for path in ["Handshake", "Raft", "Call", "Raft", "Elsewhere"] {
-            let stream = raw.stream();
+            let stream = raw.next_stream_id();
             let path = format!("/rnacos.cluster.Peer/{path}");
             let mut bytes = encode_headers(stream, &path, &[], false);
-            bytes.extend(data(stream, &framed(&random_bytes(dice, 300), false), true));
+            bytes.extend(encode_data(
+                stream,
+                &encode_grpc_frame(&random_bytes(dice, 300), false),
+                true,
+            ));
             raw.send(&bytes).await?;
-            self.count(1);
+            self.count_attempts(1);
         }
         for name in ["DistroDataRequest", "ServerReloadRequest"] {
-            raw.send_request(&message(name, b"{}", false), &[]).await?;
-            self.count(1);
+            raw.send_request(&encode_message(name, b"{}", false), &[]).await?;
+            self.count_attempts(1);
         }
         sleep(Duration::from_millis(20)).await;
         Ok(())
     }
 }
 
-const TYPES: &[&str] = &[
+const FUZZ_REQUEST_TYPES: &[&str] = &[
     "ServerCheckRequest",
     "HealthCheckRequest",
     "ConnectionSetupRequest",
@@ -343,7 +359,7 @@ const TYPES: &[&str] = &[
     "",
 ];
 
-const NAMES: &[&str] = &[
+const FUZZ_FIELD_NAMES: &[&str] = &[
     "dataId",
     "group",
     "tenant",
@@ -366,7 +382,7 @@ const NAMES: &[&str] = &[
     "resultCode",
 ];
 
-const VALUES: &[&str] = &[
+const FUZZ_FIELD_VALUES: &[&str] = &[
     "null",
     "true",
     "-1",
@@ -390,22 +406,22 @@ const VALUES: &[&str] = &[
 ];
 
 /// Generates a body with known field names and invalid values, sometimes truncated or corrupted.
-fn fuzzed(dice: &mut SeededRng) -> Vec<u8> {
+fn fuzzed_body(dice: &mut SeededRng) -> Vec<u8> {
     let mut json = String::from("{");
-    for at in 0..dice.below(8) {
-        let name = dice.pick(NAMES).copied().unwrap_or_default();
-        let value = dice.pick(VALUES).copied().unwrap_or_default();
+    for at in 0..dice.next_below(8) {
+        let name = dice.pick(FUZZ_FIELD_NAMES).copied().unwrap_or_default();
+        let value = dice.pick(FUZZ_FIELD_VALUES).copied().unwrap_or_default();
         json.push_str(if at > 0 { "," } else { "" });
         json.push_str(&format!("\"{name}\":{value}"));
     }
     json.push('}');
     let mut bytes = json.into_bytes();
     if dice.chance(20) {
-        let at = dice.below(bytes.len());
+        let at = dice.next_below(bytes.len());
         bytes.truncate(at);
     }
     if dice.chance(20) && !bytes.is_empty() {
-        let at = dice.below(bytes.len());
+        let at = dice.next_below(bytes.len());
         if let Some(byte) = bytes.get_mut(at) {
             *byte ^= 0x80;
         }

@@ -41,7 +41,7 @@ pub(super) fn tls_connector(certificate: CertificateDer<'static>) -> anyhow::Res
 }
 
 /// Connects with TLS, and listens to a config with credentials. Returns the client and its number of failed attempts.
-pub(super) async fn listener(
+pub(super) async fn connect_listener(
     number: u32,
     http: SocketAddr,
     tls: TlsConnector,
@@ -54,7 +54,7 @@ pub(super) async fn listener(
         let socket = socket.connect(grpc_address(http)).await?;
         socket.set_nodelay(true)?;
         let stream = tls.connect(http.ip().into(), socket).await?;
-        anyhow::Ok(Sdk::open_over(stream, from, grpc_address(http)).await?)
+        anyhow::Ok(Sdk::open_with_stream(stream, from, grpc_address(http)).await?)
     };
     let listen = ConfigBatchListenRequest {
         config_listen_contexts: vec![ListenContext {
@@ -79,7 +79,7 @@ pub(super) async fn listener(
 }
 
 /// Keeps an instance registered; never returns. After a lost connection it needs up to 10 s to register again.
-pub(super) async fn provider(number: u16, http: SocketAddr) {
+pub(super) async fn run_provider(number: u16, http: SocketAddr) {
     let register = InstanceRequest {
         service_name: SERVICE.into(),
         group_name: GROUP.into(),
@@ -96,7 +96,7 @@ pub(super) async fn provider(number: u16, http: SocketAddr) {
             && let Ok(Ok(answer)) = timeout(SDK_TIMEOUT, sdk.send_request(&register)).await
             && parse_success::<InstanceResponse<'_>>(&answer).is_ok()
         {
-            sdk.ended().await;
+            sdk.wait_until_closed().await;
             sleep(RETRY_DELAY * u32::from(number % 10)).await;
         }
         sleep(RETRY_DELAY).await;

@@ -15,19 +15,19 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::attacks::AttackContext;
 use super::well_behaved::{ClientRecorder, ROUND_INTERVAL, SDK_TIMEOUT};
-use super::wire::{RawConnection, message};
+use super::wire::{RawConnection, encode_message};
 
 /// Number of instances in a batch: ten times the limit, and nearly as many as fit into a message.
-const BATCH: usize = 100_000;
+const OVERSIZED_BATCH_INSTANCES: usize = 100_000;
 /// Number of services to which a connection subscribes before it is replaced.
 const SUBSCRIPTIONS_PER_CONNECTION: u64 = 20_000;
 
 impl AttackContext {
     /// Registers instances with metadata and names of all lengths.
-    pub(super) async fn large_instances(&self, dice: &mut SeededRng) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+    pub(super) async fn register_large_instances(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..20 {
-            let long = "x".repeat(1 << dice.below(16));
+            let long = "x".repeat(1 << dice.next_below(16));
             for body in [
                 format!(
                     r#"{{"serviceName":"s","instance":{{"ip":"a","port":1,"metadata":{{"k":"{long}"}}}}}}"#
@@ -38,9 +38,9 @@ impl AttackContext {
                 ),
             ] {
                 let body = body.replacen('{', r#"{"type":"registerInstance","#, 1);
-                raw.send_request(&message("InstanceRequest", body.as_bytes(), false), &[])
+                raw.send_request(&encode_message("InstanceRequest", body.as_bytes(), false), &[])
                     .await?;
-                self.count(1);
+                self.count_attempts(1);
             }
             sleep(Duration::from_millis(20)).await;
         }
@@ -49,7 +49,7 @@ impl AttackContext {
 
     /// Repeatedly sends batches far above the instance limit, and batches at the limit. They exceed the HTTP/2 flow
     /// control windows, so this attack must respect flow control, or the server would not read them.
-    pub(super) async fn large_batches(&self) -> io::Result<()> {
+    pub(super) async fn register_large_batches(&self) -> io::Result<()> {
         let opened = timeout(SDK_TIMEOUT, Sdk::open(self.to, Arc::new(|_| {}))).await;
         let mut sdk = opened
             .map_err(|_| io::ErrorKind::TimedOut)?
@@ -60,12 +60,15 @@ impl AttackContext {
             instances: (0..count).map(instance).collect(),
             ..BatchInstanceRequest::default()
         };
-        let (too_large, large) = (batch("too-large", BATCH), batch("large", BATCH / 50));
+        let (too_large, large) = (
+            batch("too-large", OVERSIZED_BATCH_INSTANCES),
+            batch("large", OVERSIZED_BATCH_INSTANCES / 50),
+        );
         for _ in 0..5 {
             for request in [&too_large, &large] {
                 // The outcome does not matter.
                 let _refused = timeout(SDK_TIMEOUT, sdk.send_request(request)).await;
-                self.count(1);
+                self.count_attempts(1);
             }
             sleep(Duration::from_millis(200)).await;
         }
@@ -74,15 +77,18 @@ impl AttackContext {
 
     /// Subscribes to and queries a series of unknown services.
     pub(super) async fn subscribe(&self, dice: &mut SeededRng) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let salt = dice.next_u64();
         for number in 0..SUBSCRIPTIONS_PER_CONNECTION {
             let body = format!(
                 r#"{{"subscribe":true,"groupName":"flood","serviceName":"{salt:x}-{number}","clusters":"c{number}"}}"#
             );
-            raw.send_request(&message("SubscribeServiceRequest", body.as_bytes(), false), &[])
-                .await?;
-            self.count(1);
+            raw.send_request(
+                &encode_message("SubscribeServiceRequest", body.as_bytes(), false),
+                &[],
+            )
+            .await?;
+            self.count_attempts(1);
             if number % 20 == 0 {
                 sleep(Duration::from_millis(10)).await;
             }
@@ -94,25 +100,25 @@ impl AttackContext {
     }
 
     /// Watches patterns that match everything, are malformed, or consist of wildcards.
-    pub(super) async fn patterns(&self, dice: &mut SeededRng) -> io::Result<()> {
-        let mut raw = RawConnection::registered(self.from, self.to, true).await?;
+    pub(super) async fn watch_patterns(&self, dice: &mut SeededRng) -> io::Result<()> {
+        let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let stars = "*a".repeat(500);
         for number in 0..400_u64 {
-            let pattern = match dice.below(5) {
+            let pattern = match dice.next_below(5) {
                 0 => "public>>*>>*".to_owned(),
                 1 => format!("public>>{stars}>>{stars}"),
                 2 => format!("public>>g{number}*>>*{number}"),
-                3 => "*".repeat(1 << dice.below(15)),
+                3 => "*".repeat(1 << dice.next_below(15)),
                 _ => format!("{number}>>>>*>>"),
             };
-            let keys = r#""public@@g@@s","#.repeat(dice.below(2_000));
+            let keys = r#""public@@g@@s","#.repeat(dice.next_below(2_000));
             for name in ["NamingFuzzyWatchRequest", "ConfigFuzzyWatchRequest"] {
                 let body = format!(
                     r#"{{"watchType":"WATCH","groupKeyPattern":"{pattern}","receivedServiceKeys":[{keys}"x"]}}"#
                 );
-                raw.send_request(&message(name, body.as_bytes(), false), &[])
+                raw.send_request(&encode_message(name, body.as_bytes(), false), &[])
                     .await?;
-                self.count(1);
+                self.count_attempts(1);
             }
             sleep(Duration::from_millis(5)).await;
         }
@@ -142,12 +148,12 @@ pub(super) async fn run_naming_client(http: SocketAddr, key: String, diary: Arc<
         };
         while diary.is_running() {
             version += 1;
-            let begun = Instant::now();
+            let started = Instant::now();
             let wrote = timeout(SDK_TIMEOUT, register(&mut sdk, &key, version)).await;
-            diary.record_latency(begun);
-            let begun = Instant::now();
+            diary.record_latency(started);
+            let started = Instant::now();
             let read = timeout(SDK_TIMEOUT, query(&mut sdk, &key)).await;
-            diary.record_latency(begun);
+            diary.record_latency(started);
             let expected = version.to_string();
             match (wrote, read) {
                 (Ok(Ok(())), Ok(Ok(read))) if read == expected => {}

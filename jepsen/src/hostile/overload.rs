@@ -13,7 +13,7 @@ use anyhow::Context as _;
 use futures_util::future::join_all;
 use loadtest::cpu_quota::CpuQuota;
 use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
-use loadtest::process::{Program, Scratch};
+use loadtest::process::{Program, ScratchDir};
 use loadtest::{ports, procfs};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -30,15 +30,15 @@ use crate::verdict::Report;
 /// Names of the cases.
 pub const CASES: [&str; 5] = ["reads", "writes", "leak", "storm", "proxy"];
 
-const CORES: f64 = 0.4;
+const CORES_PER_NODE: f64 = 0.4;
 const PASSWORD: &str = "correct-horse-9";
 /// Number of connections in a flood.
 const FLOOD_CONNECTIONS: &str = "2000";
-/// Connection limit in the `leak` case.
+/// Connection limit in the `run_connection_leak` case.
 const CONNECTIONS_MAX: usize = 120;
 /// Number of providers behind the proxy, and the source address of the proxy.
 const PROVIDERS: u16 = 240;
-const PROXY: &str = "127.0.66.200";
+const PROXY_ADDRESS: &str = "127.0.66.200";
 /// Time after which a client of the storm counts as not served.
 const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -69,11 +69,11 @@ struct OverloadContext<'a> {
 }
 
 /// Runs one case.
-pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let shares = [
-        CpuQuota::new(CORES)?,
-        CpuQuota::new(CORES)?,
-        CpuQuota::new(CORES)?,
+        CpuQuota::new(CORES_PER_NODE)?,
+        CpuQuota::new(CORES_PER_NODE)?,
+        CpuQuota::new(CORES_PER_NODE)?,
     ];
     let mut scene = OverloadContext::start(server, scratch.path(), plan, &shares).await?;
     let login = match &*plan.case {
@@ -91,21 +91,21 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         )
         .await?;
         // Warm up: the first requests load Java classes.
-        judge.work(|round| round < 20).await;
+        judge.run_requests(|round| round < 20).await;
         judges.push(judge);
     }
-    let quiet = join_all(judges.iter().map(|judge| judge.work(|round| round < 100))).await;
+    let quiet = join_all(judges.iter().map(|judge| judge.run_requests(|round| round < 100))).await;
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
         scene
             .report
             .mark_inconclusive(format!("an SDK fails without load: {error}"));
     }
-    let (term, setups) = (scene.term().await?, scene.connection_setups().await?);
+    let (term, setups) = (scene.highest_term().await?, scene.connection_setups().await?);
     let has_ended = AtomicBool::new(false);
     let judging = join_all(
         judges
             .iter()
-            .map(|judge| judge.work(|_| !has_ended.load(Relaxed))),
+            .map(|judge| judge.run_requests(|_| !has_ended.load(Relaxed))),
     );
     let (played, loaded) = tokio::join!(
         async {
@@ -116,18 +116,20 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         judging
     );
     played?;
-    let elections = scene.term().await? - term;
-    scene.report.figure("elections", elections);
+    let elections = scene.highest_term().await? - term;
+    scene.report.add_measurement("elections", elections);
     scene.require(elections == 0, || format!("{elections} elections"));
     if matches!(&*plan.case, "reads" | "writes") {
         let reconnects = scene.connection_setups().await? - setups;
-        scene.report.figure("reconnects", reconnects);
+        scene.report.add_measurement("reconnects", reconnects);
         scene.require(reconnects == 0.0, || format!("{reconnects} reconnects"));
     }
     for ((name, quiet), loaded) in SDKS.into_iter().zip(&quiet).zip(&loaded) {
         scene.check_probe_results(name, quiet, loaded);
     }
-    scene.report.figure("load average", procfs::load_average()?);
+    scene
+        .report
+        .add_measurement("load average", procfs::load_average()?);
     Ok(scene.report)
 }
 
@@ -152,7 +154,7 @@ impl<'a> OverloadContext<'a> {
                 ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
                 ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ],
-            "proxy" => vec![("RNACOS_NAMING_KEEP_LOST", PROXY)],
+            "proxy" => vec![("RNACOS_NAMING_KEEP_LOST", PROXY_ADDRESS)],
             // wrk cannot choose its source address, so it sends one in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
@@ -188,15 +190,15 @@ impl<'a> OverloadContext<'a> {
 
     async fn run_case(&mut self) -> anyhow::Result<()> {
         match &*self.plan.case {
-            "leak" => self.leak().await,
-            "storm" => self.storm().await,
-            "proxy" => self.proxy().await,
-            _ => self.flood().await,
+            "leak" => self.run_connection_leak().await,
+            "storm" => self.run_reconnect_storm().await,
+            "proxy" => self.run_proxy_crash().await,
+            _ => self.run_flood().await,
         }
     }
 
     /// `wrk` reads or publishes one config as fast as it can.
-    async fn flood(&mut self) -> anyhow::Result<()> {
+    async fn run_flood(&mut self) -> anyhow::Result<()> {
         let published = Client::new(self.leader, SDK_TIMEOUT).publish("flood", "x").await;
         anyhow::ensure!(published.is_done(), "{published:?}");
         let method = if self.plan.case == "writes" { "POST" } else { "GET" };
@@ -225,23 +227,24 @@ impl<'a> OverloadContext<'a> {
             !matches!(wrk.exit_status(), Ok(None))
         })
         .await?;
-        let said = wrk.output();
-        let lines = said
+        let output = wrk.output();
+        let lines = output
             .lines()
             .filter(|line| line.contains("Requests/sec") || line.contains("Non-2xx"));
         let lines: Vec<_> = lines.map(str::trim).collect();
-        anyhow::ensure!(!lines.is_empty(), "wrk: {said}");
-        self.report.figure("wrk", lines.join("; "));
+        anyhow::ensure!(!lines.is_empty(), "wrk: {output}");
+        self.report.add_measurement("wrk", lines.join("; "));
         let delayed = self
             .metric(self.leader, "rnacos_requests_delayed_total{reason=\"pressure\"}")
             .await;
-        self.report.figure("delayed", delayed.unwrap_or_default());
+        self.report
+            .add_measurement("delayed", delayed.unwrap_or_default());
         Ok(())
     }
 
     /// A Java program creates a new client for each call, until the node reaches its connection limit. Then other
     /// applications start.
-    async fn leak(&mut self) -> anyhow::Result<()> {
+    async fn run_connection_leak(&mut self) -> anyhow::Result<()> {
         let leaking = sdk::Sdk::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
         let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
         let mut clients = 0;
@@ -263,7 +266,7 @@ impl<'a> OverloadContext<'a> {
         let open = |number: u32| {
             timeout(
                 SDK_TIMEOUT,
-                Sdk::open_from(
+                Sdk::open_from_address(
                     light_clients::address(number * 64),
                     grpc_address(self.leader),
                     ignore_pushes(),
@@ -272,8 +275,8 @@ impl<'a> OverloadContext<'a> {
         };
         let new = join_all((0..10_u32).map(open)).await;
         let connected = new.iter().filter(|sdk| matches!(sdk, Ok(Ok(_)))).count();
-        self.report.figure("leaked clients", clients);
-        self.report.figure(
+        self.report.add_measurement("leaked clients", clients);
+        self.report.add_measurement(
             "new applications that connect",
             format!("{connected} of {}", new.len()),
         );
@@ -284,7 +287,7 @@ impl<'a> OverloadContext<'a> {
     }
 
     /// Clients with TLS and credentials reconnect within one second, a third of them to each node.
-    async fn storm(&mut self) -> anyhow::Result<()> {
+    async fn run_reconnect_storm(&mut self) -> anyhow::Result<()> {
         let form = format!("username=nacos&password={PASSWORD}");
         let Outcome::Done(login) = Client::new(self.leader, SDK_TIMEOUT)
             .post("/nacos/v1/auth/login", &form)
@@ -303,9 +306,9 @@ impl<'a> OverloadContext<'a> {
         );
         let own = [std::process::id()];
         let (before, own_before) = (procfs::usage(&pids)?, procfs::usage(&own)?);
-        let (begun, mut returning) = (Instant::now(), JoinSet::new());
+        let (started, mut returning) = (Instant::now(), JoinSet::new());
         for (number, http) in (0..self.plan.clients).zip(self.cluster.addresses().into_iter().cycle()) {
-            returning.spawn(light_clients::listener(
+            returning.spawn(light_clients::connect_listener(
                 number,
                 http,
                 tls.clone(),
@@ -313,24 +316,25 @@ impl<'a> OverloadContext<'a> {
             ));
         }
         let mut served = Vec::new();
-        while let Ok(Some(client)) = timeout_at(begun + STORM_TIMEOUT, returning.join_next()).await {
+        while let Ok(Some(client)) = timeout_at(started + STORM_TIMEOUT, returning.join_next()).await {
             served.push(client?);
         }
-        let took = begun.elapsed();
+        let took = started.elapsed();
         let needed = procfs::usage(&pids)?
             .since(before)
             .cpu
-            .div_f64(CORES * pids.len() as f64);
+            .div_f64(CORES_PER_NODE * pids.len() as f64);
         self.report
-            .figure("served", format!("{} of {}", served.len(), self.plan.clients));
-        self.report.figure(
+            .add_measurement("served", format!("{} of {}", served.len(), self.plan.clients));
+        self.report.add_measurement(
             "failed attempts",
             served.iter().map(|(_, failures)| failures).sum::<u32>(),
         );
         self.report
-            .figure("time", format!("{took:.1?}; CPU time of the nodes: {needed:.1?}"));
+            .add_measurement("time", format!("{took:.1?}; CPU time of the nodes: {needed:.1?}"));
         let generated = procfs::usage(&own)?.since(own_before).cpu;
-        self.report.figure("client CPU time", format!("{generated:.1?}"));
+        self.report
+            .add_measurement("client CPU time", format!("{generated:.1?}"));
         self.require(returning.is_empty(), || "some clients were not served".to_owned());
         self.require(took <= needed.mul_f64(1.5), || {
             "the reconnect storm took more than 1.5 times its CPU time".to_owned()
@@ -339,11 +343,11 @@ impl<'a> OverloadContext<'a> {
     }
 
     /// Kills and restarts `haproxy`, through which providers and subscribers connect.
-    async fn proxy(&mut self) -> anyhow::Result<()> {
-        let front = SocketAddr::new(self.leader.ip(), ports::pairs(1)?[0]);
+    async fn run_proxy_crash(&mut self) -> anyhow::Result<()> {
+        let front = SocketAddr::new(self.leader.ip(), ports::free_port_pairs(1)?[0]);
         let mut text = format!(
             "global\n maxconn 2000\nlisten grpc\n mode tcp\n timeout connect 5s\n timeout client 10m\n timeout server 10m\n \
-             balance leastconn\n bind {}\n source {PROXY}\n",
+             balance leastconn\n bind {}\n source {PROXY_ADDRESS}\n",
             grpc_address(front)
         );
         for (number, http) in self.cluster.addresses().into_iter().enumerate() {
@@ -353,7 +357,7 @@ impl<'a> OverloadContext<'a> {
         let haproxy = program(self.folder, "haproxy", &["-db", "-f", "haproxy.cfg"]);
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
         for number in 0..PROVIDERS {
-            providers.spawn(light_clients::provider(number, front));
+            providers.spawn(light_clients::run_provider(number, front));
         }
         for name in SDKS {
             let home = self.folder.join(format!("{name}-subscriber"));
@@ -372,8 +376,8 @@ impl<'a> OverloadContext<'a> {
         // The Python SDK subscribes again within 30 s.
         sleep(Duration::from_secs(35)).await;
         for judge in &subscribers {
-            let ((time, least), name) = (judge.shortfall_since(killed, all), judge.sdk.name);
-            self.report.figure(
+            let ((time, least), name) = (judge.incomplete_list_period(killed, all), judge.sdk.name);
+            self.report.add_measurement(
                 &format!("{name}, incomplete list"),
                 format!("{time:.1?}, at least {least} of {all}"),
             );
@@ -391,15 +395,15 @@ impl<'a> OverloadContext<'a> {
             ("writes", &quiet.writes, &loaded.writes),
         ] {
             self.report
-                .figure(&format!("{name}, {kind}"), format!("{loaded}; before: {quiet}"));
+                .add_measurement(&format!("{name}, {kind}"), format!("{loaded}; before: {quiet}"));
             let p99 = loaded.percentile(99);
             self.require(!is_flood || p99 <= self.plan.p99_max, || {
                 format!("{name}: p99 of {} ms for {kind}", p99.as_millis())
             });
         }
-        let slow = loaded.slower_than(self.plan.p99_max);
+        let slow = loaded.describe_slow_publishes(self.plan.p99_max);
         if is_flood && !slow.is_empty() {
-            self.report.figure(&format!("{name}, slow writes"), slow);
+            self.report.add_measurement(&format!("{name}, slow writes"), slow);
         }
         if let Some(first) = loaded.errors.first() {
             self.report.add_violation(format!(
@@ -416,7 +420,7 @@ impl<'a> OverloadContext<'a> {
     }
 
     /// Returns the highest term of any node.
-    async fn term(&self) -> anyhow::Result<u64> {
+    async fn highest_term(&self) -> anyhow::Result<u64> {
         let mut highest = 0.0_f64;
         for http in self.cluster.addresses() {
             highest = highest.max(self.metric(http, "rnacos_raft_term").await?);
@@ -436,27 +440,27 @@ impl<'a> OverloadContext<'a> {
     }
 }
 
-/// Runs a program from `PATH`, writing its output to `folder`.
-fn program(folder: &Path, name: &str, arguments: &[&str]) -> Program {
+/// Runs a program from `PATH`, writing its output to `dir`.
+fn program(dir: &Path, name: &str, arguments: &[&str]) -> Program {
     Program {
         path: name.into(),
         arguments: arguments.iter().map(Into::into).collect(),
         environment: Vec::new(),
-        directory: folder.to_owned(),
-        output: folder.join(format!("{name}.log")),
+        directory: dir.to_owned(),
+        output: dir.join(format!("{name}.log")),
     }
 }
 
 async fn wait_until(
     what: &str,
-    patience: Duration,
+    timeout: Duration,
     mut holds: impl AsyncFnMut() -> bool,
 ) -> anyhow::Result<()> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     while !holds().await {
         anyhow::ensure!(
             Instant::now() < deadline,
-            "timed out after {patience:?} waiting until {what}"
+            "timed out after {timeout:?} waiting until {what}"
         );
         sleep(Duration::from_millis(100)).await;
     }

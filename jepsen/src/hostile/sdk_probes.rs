@@ -33,7 +33,7 @@ pub(super) struct ProbeResults {
 
 impl ProbeResults {
     /// Describes the first publishes that took longer than `most`, with the time at which each began.
-    pub(super) fn slower_than(&self, most: Duration) -> String {
+    pub(super) fn describe_slow_publishes(&self, most: Duration) -> String {
         let slow = self.course.iter().filter(|(_, took)| *took > most).take(12);
         let slow = slow.map(|(at, took)| format!("{} ms at {at:.1?}", took.as_millis()));
         slow.collect::<Vec<_>>().join(", ")
@@ -55,24 +55,24 @@ impl SdkProbe {
     }
 
     /// Publishes and reads configs with the client `judge` while `goes_on` returns true.
-    pub(super) async fn work(&self, mut goes_on: impl FnMut(u64) -> bool) -> ProbeResults {
+    pub(super) async fn run_requests(&self, mut goes_on: impl FnMut(u64) -> bool) -> ProbeResults {
         let (mut seen, first) = (ProbeResults::default(), Instant::now());
         for round in (0..).take_while(|round| goes_on(*round)) {
             let (key, content) = (
                 format!("{}-{}", self.sdk.name, round % CONFIGS),
                 round.to_string(),
             );
-            let begun = Instant::now();
+            let started = Instant::now();
             let publish = json!({"op": "publish", "dataId": key, "group": GROUP, "content": content});
             let wrote = self.sdk.call("judge", publish).await;
-            seen.writes.add(begun.elapsed());
-            seen.course.push((begun - first, begun.elapsed()));
-            let begun = Instant::now();
+            seen.writes.add(started.elapsed());
+            seen.course.push((started - first, started.elapsed()));
+            let started = Instant::now();
             let read = self
                 .sdk
                 .call("judge", json!({"op": "get", "dataId": key, "group": GROUP}))
                 .await;
-            seen.reads.add(begun.elapsed());
+            seen.reads.add(started.elapsed());
             if !matches!((&wrote, &read), (Ok(Value::Bool(true)), Ok(read)) if *read == content) {
                 let [wrote, read] = [wrote, read]
                     .map(|one| one.map_or_else(|error| error.to_string(), |value| value.to_string()));
@@ -84,7 +84,7 @@ impl SdkProbe {
     }
 
     /// Returns the arrival time and the length of each instance list that the subscriber received.
-    fn lists(&self) -> Vec<(Instant, usize)> {
+    fn received_lists(&self) -> Vec<(Instant, usize)> {
         let events = self.sdk.events().into_iter();
         events
             .filter_map(|event| Some((event.at, event.instances?)))
@@ -93,13 +93,13 @@ impl SdkProbe {
 
     /// Returns the length of the last instance list that the subscriber received.
     pub(super) fn instance_count(&self) -> usize {
-        self.lists().last().map_or(0, |(_, length)| *length)
+        self.received_lists().last().map_or(0, |(_, length)| *length)
     }
 
     /// Returns how long the subscriber has had fewer than `all` instances after `since`, and the length of the shortest
     /// list.
-    pub(super) fn shortfall_since(&self, since: Instant, all: usize) -> (Duration, usize) {
-        let lists = self.lists();
+    pub(super) fn incomplete_list_period(&self, since: Instant, all: usize) -> (Duration, usize) {
+        let lists = self.received_lists();
         let ends = lists.iter().skip(1).map(|(at, _)| *at).chain([Instant::now()]);
         let short = lists
             .iter()

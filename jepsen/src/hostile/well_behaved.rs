@@ -62,7 +62,7 @@ impl ClientRecorder {
 }
 
 /// Publishes over gRPC and reads the content again.
-pub(super) async fn over_grpc(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
+pub(super) async fn run_grpc_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut version = 0_u64;
     while diary.is_running() {
         let mut sdk = match timeout(SDK_TIMEOUT, Sdk::open(grpc_address(http), Arc::new(|_| {}))).await {
@@ -76,12 +76,12 @@ pub(super) async fn over_grpc(http: SocketAddr, key: String, diary: Arc<ClientRe
         while diary.is_running() {
             version += 1;
             let content = format!("{key} {version}");
-            let begun = Instant::now();
+            let started = Instant::now();
             let wrote = timeout(SDK_TIMEOUT, publish(&mut sdk, &key, &content)).await;
-            diary.record_latency(begun);
-            let begun = Instant::now();
+            diary.record_latency(started);
+            let started = Instant::now();
             let read = timeout(SDK_TIMEOUT, query(&mut sdk, &key)).await;
-            diary.record_latency(begun);
+            diary.record_latency(started);
             match (wrote, read) {
                 (Ok(Ok(())), Ok(Ok(read))) if read == content => {}
                 (wrote, read) => {
@@ -95,12 +95,12 @@ pub(super) async fn over_grpc(http: SocketAddr, key: String, diary: Arc<ClientRe
 }
 
 /// Listens to a config that another client changes. Measures the time from before the publish until the push.
-pub(super) async fn listening(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
-    let told = Arc::new(Notify::new());
+pub(super) async fn run_listener(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
+    let reported = Arc::new(Notify::new());
     let mut version = 0_u64;
     let mut last = String::new();
     while diary.is_running() {
-        let (bell, expected) = (Arc::clone(&told), key.clone());
+        let (bell, expected) = (Arc::clone(&reported), key.clone());
         let on_push = Arc::new(move |push: &Payload| {
             let is_it = push
                 .read::<ConfigChangeNotifyRequest<'_>>()
@@ -119,7 +119,7 @@ pub(super) async fn listening(http: SocketAddr, key: String, diary: Arc<ClientRe
         while diary.is_running() {
             version += 1;
             let next = format!("{key} {version}");
-            let round = measure_one_push(&mut listener, &mut writer, &told, &key, &last, &next, &diary);
+            let round = measure_one_push(&mut listener, &mut writer, &reported, &key, &last, &next, &diary);
             if let Err(error) = round.await {
                 diary.record_error(format!("listener of {key}, version {version}: {error}"));
                 last = next;
@@ -134,7 +134,7 @@ pub(super) async fn listening(http: SocketAddr, key: String, diary: Arc<ClientRe
 async fn measure_one_push(
     listener: &mut Sdk,
     writer: &mut Sdk,
-    told: &Notify,
+    reported: &Notify,
     key: &str,
     last: &str,
     next: &str,
@@ -144,14 +144,14 @@ async fn measure_one_push(
     let words = |error: CallError| error.to_string();
     listen(listener, key, last).await.map_err(words)?;
     // A push for an earlier change may have arrived in the meantime.
-    let _rung = timeout(Duration::from_millis(1), told.notified()).await;
-    let begun = Instant::now();
+    let _rung = timeout(Duration::from_millis(1), reported.notified()).await;
+    let started = Instant::now();
     let wrote = timeout(SDK_TIMEOUT, publish(writer, key, next)).await;
     wrote.map_err(|_| late("publish"))?.map_err(words)?;
-    timeout(SDK_TIMEOUT, told.notified())
+    timeout(SDK_TIMEOUT, reported.notified())
         .await
         .map_err(|_| late("notification"))?;
-    diary.record_latency(begun);
+    diary.record_latency(started);
     let read = timeout(SDK_TIMEOUT, query(listener, key)).await;
     let read = read.map_err(|_| late("query"))?.map_err(words)?;
     match read == next {
@@ -161,18 +161,18 @@ async fn measure_one_push(
 }
 
 /// Publishes and reads over HTTP.
-pub(super) async fn over_http(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
+pub(super) async fn run_http_client(http: SocketAddr, key: String, diary: Arc<ClientRecorder>) {
     let mut client = Client::new(http, SDK_TIMEOUT);
     let mut version = 0_u64;
     while diary.is_running() {
         version += 1;
         let content = format!("{key} {version}");
-        let begun = Instant::now();
+        let started = Instant::now();
         let wrote = client.publish(&key, &content).await;
-        diary.record_latency(begun);
-        let begun = Instant::now();
+        diary.record_latency(started);
+        let started = Instant::now();
         let read = client.get(&key, false).await;
-        diary.record_latency(begun);
+        diary.record_latency(started);
         let right = matches!(&read, crate::api::Outcome::Done(Some(read)) if *read == content);
         if !wrote.is_done() || !right {
             diary.record_error(format!("HTTP client {key}: published {wrote:?}, read {read:?}"));

@@ -29,9 +29,9 @@ const ACK: u8 = 1;
 const CANCEL: u32 = 8;
 
 /// Path of unary requests.
-pub(super) const UNARY: &str = "/Request/request";
+pub(super) const UNARY_PATH: &str = "/Request/request";
 /// Path of the stream on which a client registers.
-pub(super) const STREAM: &str = "/BiRequestStream/requestBiStream";
+pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 
 /// A connection for sending arbitrary bytes. It is closed on drop.
 #[derive(Debug)]
@@ -80,7 +80,7 @@ impl RawConnection {
     }
 
     /// Connects and sends a valid HTTP/2 preface.
-    pub(super) async fn http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
+    pub(super) async fn open_http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
         let mut raw = RawConnection::open(from, to, reads).await?;
         let mut hello = PREFACE.to_vec();
         hello.extend(frame(SETTINGS, 0, 0, &[]));
@@ -95,14 +95,18 @@ impl RawConnection {
     }
 
     /// Connects and registers like an SDK, on stream 1.
-    pub(super) async fn registered(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
-        let mut raw = RawConnection::http2(from, to, reads).await?;
-        let stream = raw.stream();
-        let mut bytes = encode_headers(stream, STREAM, &[], false);
+    pub(super) async fn open_registered(
+        from: Ipv4Addr,
+        to: SocketAddr,
+        reads: bool,
+    ) -> io::Result<RawConnection> {
+        let mut raw = RawConnection::open_http2(from, to, reads).await?;
+        let stream = raw.next_stream_id();
+        let mut bytes = encode_headers(stream, STREAM_PATH, &[], false);
         let setup = br#"{"clientVersion":"hostile","tenant":"","labels":{"source":"sdk"},"abilityTable":{}}"#;
-        bytes.extend(data(
+        bytes.extend(encode_data(
             stream,
-            &message("ConnectionSetupRequest", setup, false),
+            &encode_message("ConnectionSetupRequest", setup, false),
             false,
         ));
         raw.send(&bytes).await?;
@@ -122,14 +126,14 @@ impl RawConnection {
 
     /// Sends the complete body of a unary request.
     pub(super) async fn send_request(&mut self, body: &[u8], headers: &[(&str, &str)]) -> io::Result<()> {
-        let stream = self.stream();
-        let mut bytes = encode_headers(stream, UNARY, headers, false);
-        bytes.extend(data(stream, body, true));
+        let stream = self.next_stream_id();
+        let mut bytes = encode_headers(stream, UNARY_PATH, headers, false);
+        bytes.extend(encode_data(stream, body, true));
         self.send(&bytes).await
     }
 
     /// Returns the next stream ID.
-    pub(super) fn stream(&mut self) -> u32 {
+    pub(super) fn next_stream_id(&mut self) -> u32 {
         self.next_stream += 2;
         self.next_stream - 2
     }
@@ -150,13 +154,13 @@ pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], 
     // Literal fields without indexing. The names `:path`, `:authority` and `content-type` are referenced by their
     // static table indexes.
     let mut block = vec![0x83, 0x86];
-    literal(&mut block, &[0x04], path);
-    literal(&mut block, &[0x01], "server");
-    literal(&mut block, &[0x0f, 0x10], "application/grpc");
+    encode_hpack_literal(&mut block, &[0x04], path);
+    encode_hpack_literal(&mut block, &[0x01], "server");
+    encode_hpack_literal(&mut block, &[0x0f, 0x10], "application/grpc");
     for (name, value) in headers {
         let mut named = vec![0x00];
         hpack_string(&mut named, name);
-        literal(&mut block, &named, value);
+        encode_hpack_literal(&mut block, &named, value);
     }
     let mut bytes = Vec::new();
     let mut pieces = block.chunks(FRAME_BYTES).peekable();
@@ -172,12 +176,12 @@ pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], 
 }
 
 /// Encodes an `RST_STREAM` frame.
-pub(super) fn reset(stream: u32) -> Vec<u8> {
+pub(super) fn encode_reset(stream: u32) -> Vec<u8> {
     frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes())
 }
 
 /// Encodes stream data as HTTP/2 `DATA`.
-pub(super) fn data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
+pub(super) fn encode_data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(content.len() + 64);
     let mut pieces = content.chunks(FRAME_BYTES).peekable();
     while let Some(piece) = pieces.next() {
@@ -192,7 +196,7 @@ pub(super) fn data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
 }
 
 /// Encodes a gRPC message: flag, length, bytes.
-pub(super) fn framed(bytes: &[u8], compressed: bool) -> Vec<u8> {
+pub(super) fn encode_grpc_frame(bytes: &[u8], compressed: bool) -> Vec<u8> {
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     let mut framed = vec![u8::from(compressed)];
     framed.extend(length.to_be_bytes());
@@ -201,20 +205,20 @@ pub(super) fn framed(bytes: &[u8], compressed: bool) -> Vec<u8> {
 }
 
 /// Encodes a Nacos envelope as a gRPC message: type name and JSON, or other bytes in place of the JSON.
-pub(super) fn message(type_name: &str, json: &[u8], compressed: bool) -> Vec<u8> {
+pub(super) fn encode_message(type_name: &str, json: &[u8], compressed: bool) -> Vec<u8> {
     let mut metadata = Vec::new();
-    field(&mut metadata, 3, type_name.as_bytes());
+    encode_protobuf_field(&mut metadata, 3, type_name.as_bytes());
     let mut any = Vec::new();
-    field(&mut any, 2, json);
+    encode_protobuf_field(&mut any, 2, json);
     let mut payload = Vec::new();
-    field(&mut payload, 2, &metadata);
-    field(&mut payload, 3, &any);
-    framed(&payload, compressed)
+    encode_protobuf_field(&mut payload, 2, &metadata);
+    encode_protobuf_field(&mut payload, 3, &any);
+    encode_grpc_frame(&payload, compressed)
 }
 
 /// Zeros compressed with gzip at about 159 to 1: one literal byte, then copies of 258 bytes.
 pub(super) fn gzip_bomb(count: usize) -> Vec<u8> {
-    let mut bits = Bits::default();
+    let mut bits = BitWriter::default();
     // The last block, with fixed Huffman codes: the literal 0, then "copy 258 bytes from distance 1" (length code
     // 285: 11000101, distance code 0).
     bits.push(0b1, 1);
@@ -234,13 +238,13 @@ pub(super) fn gzip_bomb(count: usize) -> Vec<u8> {
 }
 
 #[derive(Default)]
-struct Bits {
+struct BitWriter {
     bytes: Vec<u8>,
     pending: u32,
     count: u32,
 }
 
-impl Bits {
+impl BitWriter {
     /// Writes bits, least significant first.
     fn push(&mut self, bits: u32, count: u32) {
         self.pending |= bits << self.count;
@@ -259,7 +263,7 @@ impl Bits {
     }
 }
 
-fn field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
+fn encode_protobuf_field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
     out.push((number << 3) | 2);
     let mut length = bytes.len();
     while length >= 0x80 {
@@ -270,7 +274,7 @@ fn field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
     out.extend(bytes);
 }
 
-fn literal(block: &mut Vec<u8>, name: &[u8], value: &str) {
+fn encode_hpack_literal(block: &mut Vec<u8>, name: &[u8], value: &str) {
     block.extend(name);
     hpack_string(block, value);
 }

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
 use loadtest::http::encode;
-use loadtest::naming::{GROUP, INSTANCE, InstanceList, PORT, REGISTER, Registration, heartbeat_code, ip};
+use loadtest::naming::{
+    GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER, Registration, heartbeat_code, ip,
+};
 use proto::nacos::config::ConfigPublishRequest;
 use proto::nacos::naming::SubscribeServiceRequest;
 use proto::nacos::remote::{Ack, HealthCheckRequest};
@@ -19,7 +21,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::api::{Client, Outcome, Reply};
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::upgrade::RETRY_WINDOW;
 use crate::verdict::{Durations, Report};
 
@@ -27,12 +29,12 @@ const SERVICE: &str = "logins";
 /// Application counts, in numbering order: HTTP applications first, then gRPC applications, then the idle one.
 const HTTP_APPLICATIONS: u32 = 3;
 const GRPC_APPLICATIONS: u32 = 3;
-const ALL: u32 = HTTP_APPLICATIONS + GRPC_APPLICATIONS + 1;
+const TOTAL_APPLICATIONS: u32 = HTTP_APPLICATIONS + GRPC_APPLICATIONS + 1;
 /// Pause between two requests of an application.
-const PAUSE: Duration = Duration::from_millis(200);
+const REQUEST_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the old and new connections of a restarted application overlap. The new process takes ownership of the
 /// instance during this time.
-const OVERLAP: Duration = Duration::from_millis(500);
+const CONNECTION_OVERLAP: Duration = Duration::from_millis(500);
 /// Timeout of a gRPC call.
 const GRPC_CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -71,19 +73,19 @@ impl SharedState {
 }
 
 /// Local address of an application that uses gRPC.
-fn address_of(application: u32) -> IpAddr {
+fn application_address(application: u32) -> IpAddr {
     IpAddr::V4(Ipv4Addr::from_bits(
         Ipv4Addr::new(127, 0, 67, 0).to_bits() + application,
     ))
 }
 
-fn agent_of(application: u32) -> String {
+fn application_user_agent(application: u32) -> String {
     format!("application-{application}")
 }
 
 /// Maps an entry in the server's list of unauthenticated clients to its application. HTTP applications are identified
 /// by name, gRPC applications by address.
-pub(super) fn name_of(row: &Value) -> String {
+pub(super) fn application_identifier(row: &Value) -> String {
     let text = |name: &str| row[name].as_str().unwrap_or_default().to_owned();
     if text("request").starts_with("gRPC") {
         text("address")
@@ -109,7 +111,7 @@ impl Applications {
             wrong: Mutex::default(),
             answers: Mutex::default(),
         });
-        let tasks = (0..ALL).map(|number| {
+        let tasks = (0..TOTAL_APPLICATIONS).map(|number| {
             let world = Arc::clone(&world);
             if number < HTTP_APPLICATIONS {
                 tokio::spawn(HttpApplication::new(world, number).run())
@@ -124,20 +126,20 @@ impl Applications {
     }
 
     /// Waits until every node lists every application. From then on each list must be complete.
-    pub(super) async fn wait_until_listed(&self, patience: Duration) -> anyhow::Result<()> {
-        let deadline = Instant::now() + patience;
+    pub(super) async fn wait_until_listed(&self, timeout: Duration) -> anyhow::Result<()> {
+        let deadline = Instant::now() + timeout;
         for address in &self.world.addresses {
-            let mut client = Client::new(*address, patience);
+            let mut client = Client::new(*address, timeout);
             loop {
                 let list = client.call("GET", &list_target("")).await;
-                if matches!(&list, Outcome::Done(reply) if missing(&reply.body).is_empty()) {
+                if matches!(&list, Outcome::Done(reply) if missing_instances(&reply.body).is_empty()) {
                     break;
                 }
                 anyhow::ensure!(
                     Instant::now() < deadline,
                     "not all instances are listed: {list:?}"
                 );
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
         self.world.all_there.store(true, Ordering::Relaxed);
@@ -146,16 +148,18 @@ impl Applications {
 
     /// Returns the entries that the server's list of unauthenticated clients should have for the applications.
     pub(super) fn expected_unauthenticated(&self) -> BTreeSet<String> {
-        let http = (0..HTTP_APPLICATIONS).map(agent_of);
-        http.chain((HTTP_APPLICATIONS..ALL).map(|number| address_of(number).to_string()))
-            .collect()
+        let http = (0..HTTP_APPLICATIONS).map(application_user_agent);
+        http.chain(
+            (HTTP_APPLICATIONS..TOTAL_APPLICATIONS).map(|number| application_address(number).to_string()),
+        )
+        .collect()
     }
 
     /// Gives all applications credentials. The gRPC applications are restarted with them.
     pub(super) async fn log_in(&self, login: AccessToken) {
         *self.world.login.write().unwrap_or_else(PoisonError::into_inner) = Some(login);
         // After its pause, each application picks up the credentials, reconnects, and closes the old connection.
-        sleep((PAUSE + OVERLAP) * 3 * self.world.patience).await;
+        sleep((REQUEST_INTERVAL + CONNECTION_OVERLAP) * 3 * self.world.patience).await;
     }
 
     pub(super) async fn stop(self, report: &mut Report) {
@@ -172,7 +176,7 @@ impl Applications {
             .into_iter()
             .for_each(|what| report.add_violation(what));
         let answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        report.figure("request latency, including retries", &*answers);
+        report.add_measurement("request latency, including retries", &*answers);
         report.require(answers.count() > 100, || {
             "too few requests received a response".to_owned()
         });
@@ -185,14 +189,16 @@ fn list_target(token: &str) -> String {
         ("groupName", GROUP),
         ("accessToken", token),
     ]);
-    format!("{INSTANCE}/list?{query}")
+    format!("{INSTANCE_PATH}/list?{query}")
 }
 
 /// The instances that are missing from a list.
-fn missing(body: &str) -> Vec<u32> {
+fn missing_instances(body: &str) -> Vec<u32> {
     let listed = InstanceList::read(body.as_bytes()).map(|listed| listed.instances());
     let listed = listed.unwrap_or_default();
-    (0..ALL).filter(|number| !listed.contains(number)).collect()
+    (0..TOTAL_APPLICATIONS)
+        .filter(|number| !listed.contains(number))
+        .collect()
 }
 
 /// An HTTP application. Repeatedly sends a heartbeat for its instance, writes a config, reads it back, and checks the
@@ -205,11 +211,11 @@ struct HttpApplication {
 
 impl HttpApplication {
     fn new(world: Arc<SharedState>, number: u32) -> HttpApplication {
-        let patience = RETRY_WINDOW * world.patience;
+        let timeout = RETRY_WINDOW * world.patience;
         let clients = world
             .addresses
             .iter()
-            .map(|address| Client::new(*address, patience));
+            .map(|address| Client::new(*address, timeout));
         HttpApplication {
             number,
             clients: clients.collect(),
@@ -233,8 +239,8 @@ impl HttpApplication {
             let content = change.to_string();
             let key = [("dataId", config.as_str()), ("group", "logins")];
             let written = [key[0], key[1], ("content", &content)];
-            self.request("POST", loadtest::run::CONFIGS, &written).await;
-            let read = self.request("GET", loadtest::run::CONFIGS, &key).await;
+            self.request("POST", loadtest::run::CONFIGS_PATH, &written).await;
+            let read = self.request("GET", loadtest::run::CONFIGS_PATH, &key).await;
             // A follower may lag behind the node that acknowledged the write, but must never return content that was
             // not written.
             let is_content = |text: &str| text.parse::<u64>().is_ok_and(|read| read <= change);
@@ -242,23 +248,26 @@ impl HttpApplication {
                 self.world
                     .record_error(format!("{config}: wrote {content}, but read {read:?}"));
             }
-            let beat = format!("{INSTANCE}/beat");
+            let beat = format!("{INSTANCE_PATH}/beat");
             let beat = self.request("PUT", &beat, &instance).await;
             if beat.is_some_and(|answer| heartbeat_code(answer.as_bytes()) != Some(10_200)) {
-                self.request("POST", INSTANCE, &instance).await;
+                self.request("POST", INSTANCE_PATH, &instance).await;
             }
             self.check_instance_list().await;
-            sleep(PAUSE).await;
+            sleep(REQUEST_INTERVAL).await;
         }
     }
 
     async fn check_instance_list(&mut self) {
         let must_be_whole = self.world.all_there.load(Ordering::Relaxed);
         let service = [("serviceName", SERVICE), ("groupName", GROUP)];
-        let Some(list) = self.request("GET", &format!("{INSTANCE}/list"), &service).await else {
+        let Some(list) = self
+            .request("GET", &format!("{INSTANCE_PATH}/list"), &service)
+            .await
+        else {
             return;
         };
-        let missing = missing(&list);
+        let missing = missing_instances(&list);
         if must_be_whole && !missing.is_empty() {
             self.world
                 .record_error(format!("instances {missing:?} are missing from a list"));
@@ -274,14 +283,14 @@ impl HttpApplication {
         let request = format!(
             "{method} {path}?{} HTTP/1.1\r\nHost: node\r\nUser-Agent: {}\r\nContent-Length: 0\r\n\r\n",
             encode(&pairs),
-            agent_of(self.number)
+            application_user_agent(self.number)
         );
-        let (begun, mut last) = (Instant::now(), String::new());
-        while begun.elapsed() < RETRY_WINDOW * self.world.patience {
+        let (started, mut last) = (Instant::now(), String::new());
+        while started.elapsed() < RETRY_WINDOW * self.world.patience {
             match self.clients[0].send(request.as_bytes()).await {
                 Outcome::Done(Reply { status: 200, body }) => {
                     let mut answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
-                    answers.add(begun.elapsed());
+                    answers.add(started.elapsed());
                     return Some(body);
                 }
                 Outcome::Done(Reply {
@@ -295,7 +304,7 @@ impl HttpApplication {
                 other => last = format!("{other:?}"),
             }
             self.clients.rotate_left(1);
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         self.world
             .record_error(format!("{method} {path} failed after retries: {last}"));
@@ -326,11 +335,11 @@ impl GrpcApplication {
             node = (node + 1) % self.world.addresses.len();
             let token = self.world.token();
             let Some(mut sdk) = self.connect(self.world.addresses[node], &token).await else {
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
                 continue;
             };
             if let Some(old) = former.take() {
-                sleep(OVERLAP).await;
+                sleep(CONNECTION_OVERLAP).await;
                 drop(old);
             }
             if self.keep_alive(&mut sdk, &token).await {
@@ -340,7 +349,11 @@ impl GrpcApplication {
     }
 
     async fn connect(&self, address: SocketAddr, token: &str) -> Option<Sdk> {
-        let opened = Sdk::open_from(address_of(self.number), grpc_address(address), ignore_pushes());
+        let opened = Sdk::open_from_address(
+            application_address(self.number),
+            grpc_address(address),
+            ignore_pushes(),
+        );
         let mut sdk = timeout(GRPC_CALL_TIMEOUT, opened).await.ok()?.ok()?;
         let registration = Registration {
             service: SERVICE,
@@ -367,7 +380,7 @@ impl GrpcApplication {
             if self.world.token() != token {
                 return true;
             }
-            let is_idle = self.number == ALL - 1;
+            let is_idle = self.number == TOTAL_APPLICATIONS - 1;
             let answer = if is_idle {
                 request(sdk, &HealthCheckRequest::default(), "").await
             } else {
@@ -383,7 +396,7 @@ impl GrpcApplication {
             if matches!(answer, Err(Failure::Broken)) {
                 return false;
             }
-            sleep(PAUSE).await;
+            sleep(REQUEST_INTERVAL).await;
         }
         false
     }

@@ -3,14 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::naming::{INSTANCE, InstanceList};
-use loadtest::process::Scratch;
+use loadtest::naming::{INSTANCE_PATH, InstanceList};
+use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::announcement::start_example_cluster;
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::HEAL_TIMEOUT;
-use crate::node::POLL;
+use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
 
 /// Maximum time until a registration on one node is visible on another. In practice it takes milliseconds.
@@ -24,11 +24,11 @@ const INSTANCES: [(u16, &str); 3] = [
 ];
 
 /// Query that is sent to each node.
-const LIST: &str =
+const LIST_QUERY: &str =
     "/nacos/v1/ns/instance/list?serviceName=foo@@nacos.test.001&groupName=foo&clusters=&healthyOnly=true";
 
 /// Starts three nodes with the settings in the announcement, registers an instance on each, and lists them on each.
-pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("naming-announcement");
     let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
     for (place, (node, (port, ip))) in cluster.addresses().into_iter().zip(INSTANCES).enumerate() {
@@ -37,7 +37,7 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
              metadata={{\"app\":\"foo\",\"id\":\"00{}\"}}",
             place + 1
         );
-        let answer = Client::new(node, HEAL_TIMEOUT).post(INSTANCE, &form).await;
+        let answer = Client::new(node, HEAL_TIMEOUT).post(INSTANCE_PATH, &form).await;
         let right = Outcome::Done(Reply {
             status: 200,
             body: "ok".to_owned(),
@@ -49,7 +49,7 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
             ));
         }
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut complete = 0;
     for (place, node) in cluster.addresses().into_iter().enumerate() {
         match wait_until_all_listed(Client::new(node, PROPAGATION_TIMEOUT)).await {
@@ -60,10 +60,10 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
             )),
         }
     }
-    report.figure("nodes that list all three instances", complete);
-    report.figure(
+    report.add_measurement("nodes that list all three instances", complete);
+    report.add_measurement(
         "after the last registration, at most",
-        format!("{} ms", begun.elapsed().as_millis()),
+        format!("{} ms", started.elapsed().as_millis()),
     );
     Ok(report)
 }
@@ -72,7 +72,7 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
 async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
     let deadline = Instant::now() + PROPAGATION_TIMEOUT;
     loop {
-        let found = match client.call("GET", LIST).await {
+        let found = match client.call("GET", LIST_QUERY).await {
             Outcome::Done(Reply { status: 200, body }) if is_complete(&body) => return Ok(()),
             Outcome::Done(Reply { status, body }) => format!("{status} {body}"),
             other => format!("{other:?}"),
@@ -80,7 +80,7 @@ async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
         if Instant::now() > deadline {
             return Err(found);
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

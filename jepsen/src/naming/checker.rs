@@ -32,14 +32,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::record::{
     ClientProtocol, EndReason, FaultPeriods, IndeterminateRequest, ListSource, ListedInstance, Micros,
-    ObservedList, Record, RecordedRequest, Registration, RequestKind, SECOND,
+    ObservedList, RecordedRequest, Registration, RequestKind, RunRecord, SECOND,
 };
 
 /// Fault-free time after which all nodes have received all changes.
 pub const QUIET_PERIOD: Micros = 5 * SECOND;
 
 /// Time for which nodes keep the records of a lost node.
-pub const GRACE: Micros = 45 * SECOND;
+pub const LOST_NODE_GRACE_PERIOD: Micros = 45 * SECOND;
 
 /// How long an instance must remain listed if its connection broke because its node died. This is shorter than the
 /// grace period, so it does not matter when the other nodes detected the failure.
@@ -96,8 +96,8 @@ struct CheckedRegistration<'r> {
 
 /// Applies all rules to the record. The lists at the end of a run are checked during the run instead.
 #[must_use]
-pub fn check(record: &Record, nodes: usize) -> Findings {
-    let troubles = FaultPeriods::new(&record.faults, &record.seen);
+pub fn check(record: &RunRecord, nodes: usize) -> Findings {
+    let problems = FaultPeriods::new(&record.faults, &record.seen);
     let mut findings = Findings::default();
     let mut lists: BTreeMap<(usize, u32), Vec<&ObservedList>> = BTreeMap::new();
     for seen in record.seen.iter().filter(|seen| seen.via == ListSource::List) {
@@ -105,23 +105,23 @@ pub fn check(record: &Record, nodes: usize) -> Findings {
     }
     for ((node, service), lists) in &mut lists {
         lists.sort_unstable_by_key(|seen| seen.asked);
-        check_losses(record, &troubles, *node, *service, lists, &mut findings);
-        check_ghosts(record, &troubles, *node, *service, lists, &mut findings);
-        check_empty_lists(record, &troubles, *node, *service, lists, &mut findings);
+        check_losses(record, &problems, *node, *service, lists, &mut findings);
+        check_stale_instances(record, &problems, *node, *service, lists, &mut findings);
+        check_empty_lists(record, &problems, *node, *service, lists, &mut findings);
         check_stamps(*node, *service, lists, &mut findings);
     }
-    check_pushes(record, &troubles, &mut findings);
-    check_availability(record, &troubles, nodes, &mut findings);
+    check_pushes(record, &problems, &mut findings);
+    check_availability(record, &problems, nodes, &mut findings);
     findings
 }
 
-fn seconds(at: Micros) -> String {
+fn format_seconds(at: Micros) -> String {
     format!("{:.2} s", at as f64 / SECOND as f64)
 }
 
 fn check_losses(
-    record: &Record,
-    troubles: &FaultPeriods,
+    record: &RunRecord,
+    problems: &FaultPeriods,
     node: usize,
     service: u32,
     lists: &[&ObservedList],
@@ -130,23 +130,26 @@ fn check_losses(
     for judged in record
         .lives
         .values()
-        .filter_map(|life| checked_registration(record, troubles, life))
+        .filter_map(|life| checked_registration(record, problems, life))
     {
         if judged.life.service != service {
             continue;
         }
         let mut known: Option<Micros> = None;
         // From this time on, every node knows the registration. It is recomputed after this node dies.
-        let taught = troubles.quiet_from(judged.acknowledged, QUIET_PERIOD) + QUIET_PERIOD;
+        let taught = problems.next_fault_free_start(judged.acknowledged, QUIET_PERIOD) + QUIET_PERIOD;
         for seen in lists {
             if seen.answered >= judged.until {
                 break;
             }
             let kept = is_kept_alive(judged.life, seen.answered);
-            if known.is_some_and(|since| troubles.dead(node, since, seen.answered)) || !kept {
+            if known.is_some_and(|since| problems.was_dead(node, since, seen.answered)) || !kept {
                 known = None;
             }
-            if known.is_none() && kept && seen.asked >= taught && !troubles.dead(node, taught, seen.answered)
+            if known.is_none()
+                && kept
+                && seen.asked >= taught
+                && !problems.was_dead(node, taught, seen.answered)
             {
                 known = Some(taught);
             }
@@ -162,10 +165,10 @@ fn check_losses(
                          {:?} at {} and never ended{}",
                         node + 1,
                         judged.life.instance,
-                        seconds(seen.asked),
+                        format_seconds(seen.asked),
                         judged.life.keeper,
                         judged.life.way,
-                        seconds(judged.acknowledged),
+                        format_seconds(judged.acknowledged),
                         if judged.until == Micros::MAX { "" } else { " by then" }
                     ));
                     break;
@@ -186,14 +189,14 @@ fn check_losses(
             continue;
         };
         // The node may have queried another node about the instance, so the rule applies only if all nodes knew it.
-        let all_knew = taught <= end.asked && !troubles.any_dead(taught, end.asked);
+        let all_knew = taught <= end.asked && !problems.was_any_node_dead(taught, end.asked);
         if all_knew && is_kept_alive(judged.life, end.asked) {
             findings.violations.push(format!(
                 "loss: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, although all \
                  nodes knew the instance",
                 node + 1,
                 judged.life.instance,
-                seconds(end.asked)
+                format_seconds(end.asked)
             ));
         }
     }
@@ -201,19 +204,19 @@ fn check_losses(
 
 /// Checks that a node does not list a service as empty after a restart, unless the clients had removed its instances.
 fn check_empty_lists(
-    record: &Record,
-    troubles: &FaultPeriods,
+    record: &RunRecord,
+    problems: &FaultPeriods,
     node: usize,
     service: u32,
     lists: &[&ObservedList],
     findings: &mut Findings,
 ) {
-    for (died, started) in troubles.starts(node) {
+    for (died, started) in problems.crash_and_restart_times(node) {
         let empty = lists.iter().find(|seen| {
             seen.asked >= started && seen.answered < started + REREGISTRATION_TIME && seen.hosts.is_empty()
         });
         // If the node died again in the meantime, the restart after that failure is checked separately.
-        let Some(empty) = empty.filter(|empty| !troubles.dead(node, started + 1, empty.asked)) else {
+        let Some(empty) = empty.filter(|empty| !problems.was_dead(node, started + 1, empty.asked)) else {
             continue;
         };
         let was_there = |life: &&Registration| {
@@ -240,17 +243,17 @@ fn check_empty_lists(
             "empty: node {} listed no instances of service {service} at {}, {:.2} s after its start, although \
              {there} were registered when it died at {}",
             node + 1,
-            seconds(empty.asked),
+            format_seconds(empty.asked),
             (empty.asked - started) as f64 / SECOND as f64,
-            seconds(died)
+            format_seconds(died)
         ));
     }
 }
 
 /// Prepares a registration for the check for losses. Returns `None` if it is exempt.
 fn checked_registration<'r>(
-    record: &'r Record,
-    troubles: &FaultPeriods,
+    record: &'r RunRecord,
+    problems: &FaultPeriods,
     life: &'r Registration,
 ) -> Option<CheckedRegistration<'r>> {
     let acknowledged = life.acknowledged?;
@@ -260,7 +263,7 @@ fn checked_registration<'r>(
     let until = match life.end {
         None => Micros::MAX,
         Some(end) if end.how == EndReason::Broken => {
-            let with_its_node = troubles.dead(life.node, end.asked.saturating_sub(SECOND), end.asked);
+            let with_its_node = problems.was_dead(life.node, end.asked.saturating_sub(SECOND), end.asked);
             if with_its_node {
                 (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(record, life, end.asked))
             } else {
@@ -277,7 +280,7 @@ fn checked_registration<'r>(
 }
 
 /// Returns the first time at or after `from` at which the client tried to remove the instance; `MAX` if there is none.
-fn next_removal_attempt(record: &Record, life: &Registration, from: Micros) -> Micros {
+fn next_removal_attempt(record: &RunRecord, life: &Registration, from: Micros) -> Micros {
     let of_it = record
         .lives
         .values()
@@ -295,20 +298,20 @@ fn is_kept_alive(life: &Registration, at: Micros) -> bool {
     if life.way == ClientProtocol::Grpc {
         return true;
     }
-    let patience = life.expires / 3;
+    let timeout = life.expires / 3;
     let mut last = life.acknowledged.unwrap_or(0);
     for kept in life.kept.iter().chain([&at]) {
         if *kept >= at {
-            return at.saturating_sub(last) <= patience;
+            return at.saturating_sub(last) <= timeout;
         }
-        if kept.saturating_sub(last) > patience {
+        if kept.saturating_sub(last) > timeout {
             // After such a gap the instance may have expired. A later heartbeat keeps it alive only from then on.
             last = *kept;
             continue;
         }
         last = *kept;
     }
-    at.saturating_sub(last) <= patience
+    at.saturating_sub(last) <= timeout
 }
 
 /// A period in which an instance should not exist.
@@ -328,9 +331,9 @@ struct AbsencePeriod {
     in_doubt: bool,
 }
 
-fn check_ghosts(
-    record: &Record,
-    troubles: &FaultPeriods,
+fn check_stale_instances(
+    record: &RunRecord,
+    problems: &FaultPeriods,
     node: usize,
     service: u32,
     lists: &[&ObservedList],
@@ -342,11 +345,11 @@ fn check_ghosts(
             first_shown.entry(*keeper).or_insert(seen.asked);
         }
     }
-    for gone in absence_periods(record, troubles, service) {
+    for gone in absence_periods(record, problems, service) {
         let heard_in_time = |keeper: &u32| first_shown.get(keeper).is_some_and(|first| *first < gone.from);
         let mut forgotten: Option<Micros> = None;
         // A node that does not list the instance after this time has received all changes.
-        let mut settled = troubles.quiet_from(gone.from, QUIET_PERIOD) + QUIET_PERIOD;
+        let mut settled = problems.next_fault_free_start(gone.from, QUIET_PERIOD) + QUIET_PERIOD;
         let mut lacked_settled = false;
         let within = lists
             .iter()
@@ -358,9 +361,9 @@ fn check_ghosts(
                 .find(|(instance, ..)| *instance == gone.instance);
             let shows = shown.is_some();
             let is_news = shown.is_some_and(|(_, keeper, _)| !heard_in_time(keeper));
-            if forgotten.is_some_and(|since| troubles.dead(node, since, seen.answered)) {
+            if forgotten.is_some_and(|since| problems.was_dead(node, since, seen.answered)) {
                 (forgotten, lacked_settled) = (None, false);
-                settled = troubles.quiet_from(seen.asked, QUIET_PERIOD) + QUIET_PERIOD;
+                settled = problems.next_fault_free_start(seen.asked, QUIET_PERIOD) + QUIET_PERIOD;
             }
             let (again, too_late) = (
                 (gone.for_good && forgotten.is_some() && !is_news) || (lacked_settled && !gone.in_doubt),
@@ -379,8 +382,8 @@ fn check_ghosts(
                     "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {why}",
                     node + 1,
                     gone.instance,
-                    seconds(seen.asked),
-                    seconds(gone.from)
+                    format_seconds(seen.asked),
+                    format_seconds(gone.from)
                 ));
                 break;
             }
@@ -394,7 +397,7 @@ fn check_ghosts(
 }
 
 /// The periods in which instances of a service should not exist.
-fn absence_periods(record: &Record, troubles: &FaultPeriods, service: u32) -> Vec<AbsencePeriod> {
+fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) -> Vec<AbsencePeriod> {
     let of_service = record.lives.values().filter(|life| life.service == service);
     let ended = of_service.filter_map(|life| Some((life, life.end?)));
     let mut all = Vec::new();
@@ -418,10 +421,12 @@ fn absence_periods(record: &Record, troubles: &FaultPeriods, service: u32) -> Ve
         let hurried = life
             .answered
             .is_some_and(|answered| answered + CLOCK_SKEW_MAX > end.asked)
-            && troubles.quiet_from(end.asked.saturating_sub(QUIET_PERIOD), QUIET_PERIOD) + QUIET_PERIOD
+            && problems.next_fault_free_start(end.asked.saturating_sub(QUIET_PERIOD), QUIET_PERIOD)
+                + QUIET_PERIOD
                 > end.asked;
         let in_doubt = in_doubt || (hurried && end.how == EndReason::Deregistered);
-        let untold = end.acknowledged.is_some() && troubles.dead(end.node, from, from + REPLICATION_WINDOW);
+        let untold =
+            end.acknowledged.is_some() && problems.was_dead(end.node, from, from + REPLICATION_WINDOW);
         let deregistered = end.how == EndReason::Deregistered && end.acknowledged.is_some();
         let for_good = deregistered && !in_doubt && !untold;
         // A late request may register the instance again, which then has to expire.
@@ -438,19 +443,19 @@ fn absence_periods(record: &Record, troubles: &FaultPeriods, service: u32) -> Ve
         // An earlier connection of this client broke together with its node, whose records the others keep for the
         // grace period.
         let kept_elsewhere = record.lives.values().any(|other| {
-            let broke = other
-                .end
-                .is_some_and(|end| end.how == EndReason::Broken && end.asked + GRACE + EXPIRY_SLACK > from);
+            let broke = other.end.is_some_and(|end| {
+                end.how == EndReason::Broken && end.asked + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK > from
+            });
             other.instance == life.instance && other.keeper < life.keeper && broke
         });
-        let at_once = troubles.quiet_from(from_when, expires + QUIET_PERIOD) == from_when
+        let at_once = problems.next_fault_free_start(from_when, expires + QUIET_PERIOD) == from_when
             && !in_doubt
             && !kept_elsewhere;
         let nowhere = if for_good || at_once {
-            troubles.quiet_from(from_when + expires, QUIET_PERIOD) + QUIET_PERIOD
+            problems.next_fault_free_start(from_when + expires, QUIET_PERIOD) + QUIET_PERIOD
         } else {
-            let at_worst = from_when + life.expires.max(expires) + GRACE + EXPIRY_SLACK;
-            troubles.quiet_from(at_worst, QUIET_PERIOD) + QUIET_PERIOD
+            let at_worst = from_when + life.expires.max(expires) + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK;
+            problems.next_fault_free_start(at_worst, QUIET_PERIOD) + QUIET_PERIOD
         };
         all.push(AbsencePeriod {
             instance: life.instance,
@@ -485,9 +490,9 @@ fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &m
                 "stamp: node {} returned service {service} with stamp {} at {}, after {} at {}{}",
                 node + 1,
                 seen.stamp,
-                seconds(seen.asked),
+                format_seconds(seen.asked),
                 highest.stamp,
-                seconds(highest.asked),
+                format_seconds(highest.asked),
                 if changed {
                     ", with different content"
                 } else {
@@ -501,10 +506,10 @@ fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &m
 
 /// Checks that the stamps pushed over one connection never decrease, and that equal stamps from one node have equal
 /// content.
-fn check_pushes(record: &Record, troubles: &FaultPeriods, findings: &mut Findings) {
+fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Findings) {
     let mut last: BTreeMap<(u32, u32), i64> = BTreeMap::new();
     let mut contents: BTreeMap<(usize, u32, i64), &ObservedList> = BTreeMap::new();
-    let mut told: BTreeSet<(usize, u32)> = BTreeSet::new();
+    let mut reported: BTreeSet<(usize, u32)> = BTreeSet::new();
     for seen in &record.seen {
         if let ListSource::Push(connection) = seen.via {
             let before = last.insert((connection, seen.service), seen.stamp);
@@ -514,7 +519,7 @@ fn check_pushes(record: &Record, troubles: &FaultPeriods, findings: &mut Finding
                     seen.node + 1,
                     seen.service,
                     seen.stamp,
-                    seconds(seen.asked),
+                    format_seconds(seen.asked),
                     before.unwrap_or(0)
                 ));
             }
@@ -522,33 +527,33 @@ fn check_pushes(record: &Record, troubles: &FaultPeriods, findings: &mut Finding
         let first = *contents
             .entry((seen.node, seen.service, seen.stamp))
             .or_insert(seen);
-        let restarted = troubles.dead(seen.node, first.asked, seen.answered);
-        if first.hosts != seen.hosts && !restarted && told.insert((seen.node, seen.service)) {
+        let restarted = problems.was_dead(seen.node, first.asked, seen.answered);
+        if first.hosts != seen.hosts && !restarted && reported.insert((seen.node, seen.service)) {
             findings.violations.push(format!(
                 "stamp: node {} returned service {} with stamp {} and two different lists, {:?} at {} and {:?} at {}",
                 seen.node + 1,
                 seen.service,
                 seen.stamp,
                 first.hosts,
-                seconds(first.asked),
+                format_seconds(first.asked),
                 seen.hosts,
-                seconds(seen.asked)
+                format_seconds(seen.asked)
             ));
         }
     }
 }
 
-fn check_availability(record: &Record, troubles: &FaultPeriods, nodes: usize, findings: &mut Findings) {
+fn check_availability(record: &RunRecord, problems: &FaultPeriods, nodes: usize, findings: &mut Findings) {
     let mut wrong: BTreeMap<(usize, RequestKind), Vec<&RecordedRequest>> = BTreeMap::new();
     for asked in &record.asked {
-        if troubles.was_unavailable(
+        if problems.was_unavailable(
             asked.node,
             asked.asked.saturating_sub(RESUME_SLACK),
             asked.answered,
         ) {
             continue;
         }
-        if troubles.was_isolated(asked.node, nodes, asked.asked, asked.answered) && asked.wrong.is_none() {
+        if problems.was_isolated(asked.node, nodes, asked.asked, asked.answered) && asked.wrong.is_none() {
             *findings.alone.entry(asked.what).or_insert(0) += 1;
         }
         if asked.wrong.is_some() {
@@ -562,8 +567,8 @@ fn check_availability(record: &Record, troubles: &FaultPeriods, nodes: usize, fi
             node + 1,
             all.len(),
             first.way,
-            seconds(first.asked),
-            seconds(first.answered),
+            format_seconds(first.asked),
+            format_seconds(first.answered),
             first.wrong.as_deref().unwrap_or_default()
         ));
     }

@@ -16,8 +16,8 @@ use tokio::time::sleep;
 
 use super::grpc_client::GrpcClient;
 use super::record::{
-    ClientProtocol, EndReason, IndeterminateRequest, Log, Micros, RecordedRequest, RegistrationEnd,
-    RequestKind, SECOND,
+    ClientProtocol, EndReason, IndeterminateRequest, Micros, RecordedRequest, RegistrationEnd, RequestKind,
+    SECOND, SharedRunRecord,
 };
 use crate::api::{Client, Outcome, Reply};
 
@@ -65,11 +65,11 @@ impl ClientKind {
         Self::Connected,
     ];
 
-    fn of(client: usize) -> Self {
+    fn for_client(client: usize) -> Self {
         Self::ALL[client % Self::ALL.len()]
     }
 
-    fn expires(self) -> Duration {
+    fn heartbeat_timeout(self) -> Duration {
         match self {
             Self::Mortal => Duration::from_secs(6),
             Self::Bound | Self::Roaming | Self::Connected => Duration::from_secs(30),
@@ -81,7 +81,7 @@ impl ClientKind {
 #[derive(Debug)]
 pub struct SharedState {
     /// Record of the run.
-    pub log: Arc<Log>,
+    pub log: Arc<SharedRunRecord>,
     /// HTTP addresses of the nodes, by index.
     pub addresses: Vec<SocketAddr>,
     /// True once clients must bring their instance into its final state.
@@ -128,8 +128,8 @@ pub(super) enum ClientAction {
 }
 
 impl ClientAction {
-    pub(super) fn draw(dice: &mut SeededRng, habit: ClientKind) -> Self {
-        match (habit, dice.below(10)) {
+    pub(super) fn choose_random(dice: &mut SeededRng, habit: ClientKind) -> Self {
+        match (habit, dice.next_below(10)) {
             (ClientKind::Connected, 0..=2) => Self::Move,
             (ClientKind::Connected, 3..=5) | (ClientKind::Bound | ClientKind::Roaming, 0..=4) => {
                 Self::Deregister
@@ -141,22 +141,22 @@ impl ClientAction {
     }
 }
 
-pub(super) fn between(dice: &mut SeededRng, (from, to): (u64, u64)) -> Duration {
-    Duration::from_millis(dice.between(from, to))
+pub(super) fn random_duration(dice: &mut SeededRng, (from, to): (u64, u64)) -> Duration {
+    Duration::from_millis(dice.next_in_range(from, to))
 }
 
 pub(super) fn heartbeat_interval(dice: &mut SeededRng) -> Duration {
-    between(dice, HEARTBEAT_INTERVAL_MS)
+    random_duration(dice, HEARTBEAT_INTERVAL_MS)
 }
 
 pub(super) fn heartbeat_count(dice: &mut SeededRng) -> u64 {
-    dice.between(HEARTBEATS_PER_ACTION.0, HEARTBEATS_PER_ACTION.1)
+    dice.next_in_range(HEARTBEATS_PER_ACTION.0, HEARTBEATS_PER_ACTION.1)
 }
 
 /// Waits without a registered instance. When the run ends, half of the clients register immediately.
 pub(super) async fn stay_unregistered(world: &SharedState, dice: &mut SeededRng) -> bool {
     let back = dice.chance(50);
-    let end = tokio::time::Instant::now() + between(dice, UNREGISTERED_MS);
+    let end = tokio::time::Instant::now() + random_duration(dice, UNREGISTERED_MS);
     while tokio::time::Instant::now() < end && !world.is_settling() {
         sleep(Duration::from_millis(50)).await;
     }
@@ -172,7 +172,7 @@ pub(super) fn count_as_settled(world: &SharedState, counted: &mut bool) {
 
 /// Name of a service.
 #[must_use]
-pub fn service(number: u32) -> String {
+pub fn service_name(number: u32) -> String {
     format!("jepsen.naming.{number}")
 }
 
@@ -181,7 +181,7 @@ pub fn service(number: u32) -> String {
 pub fn start(count: usize, seed: u64, world: &Arc<SharedState>) -> Vec<JoinHandle<()>> {
     (0..count)
         .map(|number| {
-            let (world, habit) = (Arc::clone(world), ClientKind::of(number));
+            let (world, habit) = (Arc::clone(world), ClientKind::for_client(number));
             let dice = SeededRng::new(seed ^ ((number as u64 + 1) << 40));
             let instance = u32::try_from(number).unwrap_or(0);
             if habit == ClientKind::Connected {
@@ -249,7 +249,7 @@ impl HttpClient {
                     continue;
                 }
                 beats_left = heartbeat_count(&mut self.dice);
-                match ClientAction::draw(&mut self.dice, self.habit) {
+                match ClientAction::choose_random(&mut self.dice, self.habit) {
                     ClientAction::Stay | ClientAction::Move => continue,
                     ClientAction::Deregister => self.deregister(keeper).await,
                     ClientAction::Die => {
@@ -266,8 +266,8 @@ impl HttpClient {
     }
 
     async fn register(&mut self) -> u32 {
-        let (service_number, expires) = (self.instance % SERVICES, self.habit.expires());
-        let node = self.node();
+        let (service_number, expires) = (self.instance % SERVICES, self.habit.heartbeat_timeout());
+        let node = self.choose_node();
         let expires_us = Micros::try_from(expires.as_micros()).unwrap_or(30 * SECOND);
         let keeper = self.world.log.begin_registration(
             self.instance,
@@ -286,7 +286,7 @@ impl HttpClient {
             _ => format!("{{\"{REGISTRATION_ID_KEY}\":\"{keeper}\"}}"),
         };
         let tried = self
-            .try_all(RequestKind::Register, &metadata, |body| body == "ok")
+            .try_all_nodes(RequestKind::Register, &metadata, |body| body == "ok")
             .await;
         let answered = self.world.log.now();
         self.world.log.update_registration(keeper, |life| {
@@ -302,7 +302,7 @@ impl HttpClient {
             let code = loadtest::naming::heartbeat_code(body.as_bytes());
             code == Some(10200) || code == Some(20404)
         };
-        let tried = self.try_all(RequestKind::Beat, "", right).await;
+        let tried = self.try_all_nodes(RequestKind::Beat, "", right).await;
         if loadtest::naming::heartbeat_code(tried.body.as_bytes()) == Some(10200) {
             let answered = self.world.log.now();
             self.world.log.update_registration(keeper, |life| {
@@ -320,7 +320,7 @@ impl HttpClient {
         // Record this before sending the request: from then on, no node is required to list the instance.
         self.record_end(keeper, EndReason::Deregistered, asked, None, self.at);
         let tried = self
-            .try_all(RequestKind::Deregister, "", |body| body == "ok")
+            .try_all_nodes(RequestKind::Deregister, "", |body| body == "ok")
             .await;
         let acknowledged = Some(self.world.log.now());
         self.record_end(keeper, EndReason::Deregistered, asked, acknowledged, tried.node);
@@ -345,27 +345,27 @@ impl HttpClient {
     }
 
     /// Returns the index of the node for a request: the same as before, or a different one each time.
-    fn node(&mut self) -> usize {
+    fn choose_node(&mut self) -> usize {
         if self.habit != ClientKind::Bound {
-            self.at = self.dice.below(self.clients.len());
+            self.at = self.dice.next_below(self.clients.len());
         }
         self.at % self.clients.len()
     }
 
     /// Tries the request on each node until one responds as expected.
-    async fn try_all(
+    async fn try_all_nodes(
         &mut self,
         what: RequestKind,
         metadata: &str,
         is_right: impl Fn(&str) -> bool,
     ) -> AttemptResult {
-        let mut node = self.node();
+        let mut node = self.choose_node();
         loop {
             let sent = self.world.log.now();
-            let connections = self.clients[node].connections();
+            let connections = self.clients[node].connection_count();
             let outcome = self.send(node, what, metadata).await;
             // An idle connection may have been closed in the meantime. HTTP libraries then retry on a new one.
-            let was_idle = self.clients[node].connections() == connections
+            let was_idle = self.clients[node].connection_count() == connections
                 && matches!(outcome, Outcome::Unknown(_))
                 && self.world.log.now() - sent < SECOND;
             let (tried, wrong, in_doubt) = match outcome {
@@ -395,7 +395,7 @@ impl HttpClient {
     }
 
     async fn send(&mut self, node: usize, what: RequestKind, metadata: &str) -> Outcome<Reply> {
-        let name = service(self.instance % SERVICES);
+        let name = service_name(self.instance % SERVICES);
         let registration = Registration {
             service: &name,
             instance: self.instance,

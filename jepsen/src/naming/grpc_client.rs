@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::clients::{
     ClientAction, ClientKind, REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, count_as_settled,
-    heartbeat_count, heartbeat_interval, service, stay_unregistered,
+    heartbeat_count, heartbeat_interval, service_name, stay_unregistered,
 };
 use super::record::{ClientProtocol, EndReason, Micros, RegistrationEnd, RequestKind, SECOND};
 
@@ -22,7 +22,7 @@ const FAILOVER_DELAY: Duration = Duration::from_millis(100);
 
 /// Time from registering on a new connection until the old one is closed. Without faults the other nodes have the new
 /// registration by then. SDKs close the old connection first and re-register within seconds.
-const OVERLAP: Duration = Duration::from_millis(500);
+const CONNECTION_OVERLAP: Duration = Duration::from_millis(500);
 
 /// A connection with a registered client.
 struct RegisteredConnection {
@@ -76,11 +76,11 @@ impl GrpcClient {
                     continue;
                 }
                 beats_left = heartbeat_count(&mut self.dice);
-                match ClientAction::draw(&mut self.dice, ClientKind::Connected) {
+                match ClientAction::choose_random(&mut self.dice, ClientKind::Connected) {
                     ClientAction::Stay => continue,
                     ClientAction::Move => {
                         let new = self.register_on_any_node().await;
-                        sleep(OVERLAP).await;
+                        sleep(CONNECTION_OVERLAP).await;
                         self.record_end(
                             held.keeper,
                             EndReason::Moved,
@@ -115,9 +115,9 @@ impl GrpcClient {
     /// Connects to another node and registers the instance there. Tries the nodes in turn until this succeeds.
     async fn register_on_any_node(&mut self) -> RegisteredConnection {
         let nodes = self.world.addresses.len();
-        self.at = (self.at + 1 + self.dice.below(nodes)) % nodes;
+        self.at = (self.at + 1 + self.dice.next_below(nodes)) % nodes;
         loop {
-            if let Some(held) = self.register_at(self.at).await {
+            if let Some(held) = self.register_on_node(self.at).await {
                 return held;
             }
             sleep(FAILOVER_DELAY).await;
@@ -125,7 +125,7 @@ impl GrpcClient {
         }
     }
 
-    async fn register_at(&mut self, node: usize) -> Option<RegisteredConnection> {
+    async fn register_on_node(&mut self, node: usize) -> Option<RegisteredConnection> {
         let sent = self.world.log.now();
         let opened = timeout(
             REQUEST_TIMEOUT,
@@ -180,7 +180,7 @@ impl GrpcClient {
                 .map(|_| ())
                 .map_err(|error| error.to_string())
         });
-        let is_alive = checked.is_ok() && held.sdk.usable();
+        let is_alive = checked.is_ok() && held.sdk.is_usable();
         self.world.record_request(
             held.node,
             RequestKind::Beat,
@@ -223,7 +223,7 @@ impl GrpcClient {
         kind: &'static str,
         keeper: u32,
     ) -> Result<(), String> {
-        let (name, keeper) = (service(self.instance % SERVICES), keeper.to_string());
+        let (name, keeper) = (service_name(self.instance % SERVICES), keeper.to_string());
         let registration = Registration {
             service: &name,
             instance: self.instance,

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{OnPush, Sdk, grpc_address, parse_success};
-use loadtest::naming::{GROUP, InstanceList, instance_of, list_request};
+use loadtest::grpc::{PushHandler, Sdk, grpc_address, parse_success};
+use loadtest::naming::{GROUP, InstanceList, instance_number, list_request};
 use proto::nacos::naming::{
     NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
 };
@@ -14,7 +14,7 @@ use proto::nacos::{Message as _, Payload};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, service};
+use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, service_name};
 use super::record::{ClientProtocol, ListSource, ListedInstance, Micros, ObservedList, RequestKind};
 use crate::api::{Client, Outcome, Reply};
 
@@ -31,17 +31,17 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub type SubscriberLists = Arc<Mutex<BTreeMap<(usize, u32), Vec<ListedInstance>>>>;
 
 /// Counter that assigns a number to each subscriber connection.
-static CONNECTIONS: AtomicU32 = AtomicU32::new(1);
+static NEXT_CONNECTION_NUMBER: AtomicU32 = AtomicU32::new(1);
 
 /// Starts the observers, which run until they are aborted.
 #[must_use]
-pub fn start(world: &Arc<SharedState>, told: &SubscriberLists) -> Vec<JoinHandle<()>> {
+pub fn start(world: &Arc<SharedState>, reported: &SubscriberLists) -> Vec<JoinHandle<()>> {
     let nodes = 0..world.addresses.len();
     let listing = nodes
         .clone()
-        .map(|node| tokio::spawn(list(Arc::clone(world), node)));
+        .map(|node| tokio::spawn(poll_lists(Arc::clone(world), node)));
     let subscribing =
-        nodes.map(|node| tokio::spawn(subscribe_loop(Arc::clone(world), node, Arc::clone(told))));
+        nodes.map(|node| tokio::spawn(subscribe_loop(Arc::clone(world), node, Arc::clone(reported))));
     listing.chain(subscribing).collect()
 }
 
@@ -56,7 +56,7 @@ pub fn listed_instances(listed: &InstanceList<'_>) -> Vec<ListedInstance> {
                 .metadata
                 .get(REGISTRATION_ID_KEY)
                 .and_then(|keeper| keeper.parse().ok());
-            Some((instance_of(&host.ip)?, keeper.unwrap_or(0), host.healthy))
+            Some((instance_number(&host.ip)?, keeper.unwrap_or(0), host.healthy))
         })
         .collect();
     shown.sort_unstable();
@@ -71,10 +71,14 @@ pub async fn list_once(
     number: u32,
 ) -> Result<Vec<ListedInstance>, String> {
     let mut request = Vec::new();
-    list_request(&mut request, &world.addresses[node].to_string(), &service(number));
-    let (asked, connections) = (world.log.now(), client.connections());
+    list_request(
+        &mut request,
+        &world.addresses[node].to_string(),
+        &service_name(number),
+    );
+    let (asked, connections) = (world.log.now(), client.connection_count());
     let outcome = client.send(&request).await;
-    if connections > 0 && connections == client.connections() && matches!(outcome, Outcome::Unknown(_)) {
+    if connections > 0 && connections == client.connection_count() && matches!(outcome, Outcome::Unknown(_)) {
         // The connection was idle, and may have been closed meanwhile.
         return Err("a connection was closed".to_owned());
     }
@@ -107,7 +111,7 @@ pub async fn list_once(
     Ok(hosts)
 }
 
-async fn list(world: Arc<SharedState>, node: usize) {
+async fn poll_lists(world: Arc<SharedState>, node: usize) {
     let mut client = Client::new(world.addresses[node], REQUEST_TIMEOUT);
     loop {
         for number in 0..SERVICES {
@@ -117,11 +121,11 @@ async fn list(world: Arc<SharedState>, node: usize) {
     }
 }
 
-async fn subscribe_loop(world: Arc<SharedState>, node: usize, told: SubscriberLists) {
+async fn subscribe_loop(world: Arc<SharedState>, node: usize, reported: SubscriberLists) {
     loop {
-        let connection = CONNECTIONS.fetch_add(1, Ordering::Relaxed);
-        if let Ok(sdk) = subscribe(&world, node, connection, &told).await {
-            while sdk.usable() {
+        let connection = NEXT_CONNECTION_NUMBER.fetch_add(1, Ordering::Relaxed);
+        if let Ok(sdk) = subscribe(&world, node, connection, &reported).await {
+            while sdk.is_usable() {
                 sleep(HEALTH_CHECK_INTERVAL).await;
             }
         }
@@ -133,10 +137,10 @@ async fn subscribe(
     world: &Arc<SharedState>,
     node: usize,
     connection: u32,
-    told: &SubscriberLists,
+    reported: &SubscriberLists,
 ) -> anyhow::Result<Sdk> {
-    let (log, board) = (Arc::clone(world), Arc::clone(told));
-    let on_push: OnPush = Arc::new(move |push: &Payload| {
+    let (log, board) = (Arc::clone(world), Arc::clone(reported));
+    let on_push: PushHandler = Arc::new(move |push: &Payload| {
         if push.type_name() != NotifySubscriberRequest::TYPE {
             return;
         }
@@ -145,7 +149,8 @@ async fn subscribe(
         }
     });
     // Lists from the previous connection no longer count.
-    told.lock()
+    reported
+        .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .retain(|(of, _), _| *of != node);
     let mut sdk = timeout(
@@ -154,7 +159,7 @@ async fn subscribe(
     )
     .await??;
     for number in 0..SERVICES {
-        let name = service(number);
+        let name = service_name(number);
         let request = SubscribeServiceRequest {
             service_name: name.as_str().into(),
             group_name: GROUP.into(),
@@ -164,11 +169,11 @@ async fn subscribe(
         // A push can arrive before the response. In that case the push is newer.
         let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
         let answer: SubscribeServiceResponse<'_> = parse_success(&answer)?;
-        let mut board = told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut board = reported.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(info) = answer.service_info {
             board
                 .entry((node, number))
-                .or_insert_with(|| listed_instances(&InstanceList::of(info)));
+                .or_insert_with(|| listed_instances(&InstanceList::from_service_info(info)));
         }
     }
     Ok(sdk)
@@ -179,15 +184,16 @@ fn record_push(
     node: usize,
     connection: u32,
     info: ServiceInfo<'_>,
-    told: &SubscriberLists,
+    reported: &SubscriberLists,
 ) {
     let now: Micros = world.log.now();
     let Some(number) = service_number(&info.name) else {
         return;
     };
-    let listed = InstanceList::of(info);
+    let listed = InstanceList::from_service_info(info);
     let hosts = listed_instances(&listed);
-    told.lock()
+    reported
+        .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .insert((node, number), hosts.clone());
     world.log.record_list(ObservedList {
@@ -204,5 +210,5 @@ fn record_push(
 /// Number of a service. Some servers prefix the name with the group.
 fn service_number(name: &str) -> Option<u32> {
     let plain = name.rsplit("@@").next()?;
-    (0..SERVICES).find(|number| service(*number) == plain)
+    (0..SERVICES).find(|number| service_name(*number) == plain)
 }

@@ -158,7 +158,7 @@ pub struct IndeterminateRequest {
 
 /// Everything that happened in a run.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct Record {
+pub struct RunRecord {
     /// Registrations by their number.
     pub lives: BTreeMap<u32, Registration>,
     /// Lists and pushes.
@@ -173,12 +173,12 @@ pub struct Record {
 
 /// A record shared by many tasks.
 #[derive(Debug)]
-pub struct Log {
+pub struct SharedRunRecord {
     begun: Instant,
-    record: Mutex<Record>,
+    record: Mutex<RunRecord>,
 }
 
-impl Log {
+impl SharedRunRecord {
     /// Creates an empty record with the same start time as the fault history.
     #[must_use]
     pub fn begin(begun: Instant) -> Self {
@@ -194,7 +194,7 @@ impl Log {
         u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn write(&self) -> MutexGuard<'_, Record> {
+    fn lock_record(&self) -> MutexGuard<'_, RunRecord> {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -208,7 +208,7 @@ impl Log {
         expires: Micros,
     ) -> u32 {
         let asked = self.now();
-        let mut record = self.write();
+        let mut record = self.lock_record();
         let keeper = record.lives.len() as u32 + 1;
         let life = Registration {
             keeper,
@@ -229,7 +229,7 @@ impl Log {
 
     /// Changes the entry of a registration.
     pub fn update_registration(&self, keeper: u32, change: impl FnOnce(&mut Registration)) {
-        if let Some(life) = self.write().lives.get_mut(&keeper) {
+        if let Some(life) = self.lock_record().lives.get_mut(&keeper) {
             change(life);
         }
     }
@@ -237,39 +237,41 @@ impl Log {
     /// Records a list.
     pub fn record_list(&self, mut seen: ObservedList) {
         seen.hosts.sort_unstable();
-        self.write().seen.push(seen);
+        self.lock_record().seen.push(seen);
     }
 
     /// Records a request.
     pub fn record_request(&self, asked: RecordedRequest) {
-        self.write().asked.push(asked);
+        self.lock_record().asked.push(asked);
     }
 
     /// Records a request with an unknown outcome.
     pub fn record_unknown_outcome(&self, instance: u32) {
         let at = self.now();
-        self.write().doubts.push(IndeterminateRequest { instance, at });
+        self.lock_record()
+            .doubts
+            .push(IndeterminateRequest { instance, at });
     }
 
     /// Deletes all requests and lists so far.
     pub fn clear_requests(&self) {
-        let mut record = self.write();
+        let mut record = self.lock_record();
         record.asked.clear();
         record.seen.clear();
     }
 
     /// The complete record, including the faults.
     #[must_use]
-    pub fn take(&self, faults: Vec<FaultSpan>) -> Record {
-        Record {
+    pub fn take(&self, faults: Vec<FaultSpan>) -> RunRecord {
+        RunRecord {
             faults,
-            ..self.write().clone()
+            ..self.lock_record().clone()
         }
     }
 
     /// Calls `with` on the record, to read counters during the run.
-    pub fn read<T>(&self, with: impl FnOnce(&Record) -> T) -> T {
-        with(&self.write())
+    pub fn read<T>(&self, with: impl FnOnce(&RunRecord) -> T) -> T {
+        with(&self.lock_record())
     }
 }
 
@@ -320,7 +322,7 @@ impl FaultPeriods {
 
     /// True if the node was dead at any time from `from` to `to`.
     #[must_use]
-    pub fn dead(&self, node: usize, from: Micros, to: Micros) -> bool {
+    pub fn was_dead(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0
             .iter()
             .any(|one| one.what == Outage::Dead(node) && one.from <= to && one.to >= from)
@@ -328,7 +330,7 @@ impl FaultPeriods {
 
     /// True if any node was dead at any time from `from` to `to`.
     #[must_use]
-    pub fn any_dead(&self, from: Micros, to: Micros) -> bool {
+    pub fn was_any_node_dead(&self, from: Micros, to: Micros) -> bool {
         let dead = |one: &&FaultPeriod| matches!(one.what, Outage::Dead(_));
         self.0
             .iter()
@@ -337,7 +339,7 @@ impl FaultPeriods {
     }
 
     /// Returns the crash time and the restart time for each crash of the node.
-    pub fn starts(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
+    pub fn crash_and_restart_times(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
         let of_it = self.0.iter().filter(move |one| one.what == Outage::Dead(node));
         of_it.map(|one| (one.from, one.to))
     }
@@ -354,7 +356,7 @@ impl FaultPeriods {
     /// Returns the first time at or after `from` that begins a period of `length` in which no fault is active and no
     /// node is starting.
     #[must_use]
-    pub fn quiet_from(&self, from: Micros, length: Micros) -> Micros {
+    pub fn next_fault_free_start(&self, from: Micros, length: Micros) -> Micros {
         let mut at = from;
         loop {
             let touching = self
@@ -408,16 +410,19 @@ mod tests {
             fault(vec![Outage::Cut(0, 2), Outage::Cut(2, 0)], 3, 5),
             fault(vec![Outage::Dead(1)], 20, 21),
         ];
-        let troubles = FaultPeriods::new(&faults, &[answer]);
-        assert_eq!(troubles.quiet_from(0, SECOND), 0);
-        assert_eq!(troubles.quiet_from(SECOND, 5 * SECOND), 5 * SECOND + 1);
-        assert_eq!(troubles.quiet_from(16 * SECOND, 5 * SECOND), 24 * SECOND + 1);
-        assert!(troubles.was_isolated(0, 3, 3 * SECOND, 4 * SECOND));
-        assert!(!troubles.was_isolated(0, 3, 3 * SECOND, 5 * SECOND));
-        assert!(!troubles.was_isolated(1, 3, 3 * SECOND, 4 * SECOND));
-        assert!(troubles.was_unavailable(1, 22 * SECOND, 23 * SECOND));
-        assert!(!troubles.dead(1, 22 * SECOND, 23 * SECOND));
-        assert!(!troubles.was_unavailable(1, 25 * SECOND, 26 * SECOND));
+        let problems = FaultPeriods::new(&faults, &[answer]);
+        assert_eq!(problems.next_fault_free_start(0, SECOND), 0);
+        assert_eq!(problems.next_fault_free_start(SECOND, 5 * SECOND), 5 * SECOND + 1);
+        assert_eq!(
+            problems.next_fault_free_start(16 * SECOND, 5 * SECOND),
+            24 * SECOND + 1
+        );
+        assert!(problems.was_isolated(0, 3, 3 * SECOND, 4 * SECOND));
+        assert!(!problems.was_isolated(0, 3, 3 * SECOND, 5 * SECOND));
+        assert!(!problems.was_isolated(1, 3, 3 * SECOND, 4 * SECOND));
+        assert!(problems.was_unavailable(1, 22 * SECOND, 23 * SECOND));
+        assert!(!problems.was_dead(1, 22 * SECOND, 23 * SECOND));
+        assert!(!problems.was_unavailable(1, 25 * SECOND, 26 * SECOND));
         let silent = FaultPeriods::new(&faults, &[]);
         assert!(
             silent.was_unavailable(1, 35 * SECOND, 36 * SECOND)

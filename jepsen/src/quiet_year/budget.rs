@@ -41,13 +41,13 @@ impl Budget {
 
     /// Total size of the current contents, in bytes.
     #[must_use]
-    pub fn live(&self) -> u64 {
+    pub fn live_bytes(&self) -> u64 {
         self.configs.values().map(|sizes| sizes.live).sum()
     }
 
     /// Total size of the contents in the history on this day, in bytes.
     #[must_use]
-    pub fn history(&self, today: u32) -> u64 {
+    pub fn history_bytes(&self, today: u32) -> u64 {
         let changes = self.configs.values().flat_map(|sizes| &sizes.history);
         changes
             .filter(|(day, _)| day + HISTORY_DAYS > today)
@@ -57,7 +57,7 @@ impl Budget {
 
     /// Number of changes of a config from this day on.
     #[must_use]
-    pub fn changes_since(&self, key: &str, first_day: u32) -> u64 {
+    pub fn change_count_since_day(&self, key: &str, first_day: u32) -> u64 {
         let changes = self.configs.get(key).into_iter().flat_map(|sizes| &sizes.history);
         changes.filter(|(day, _)| *day >= first_day).count() as u64
     }
@@ -65,13 +65,13 @@ impl Budget {
     /// Maximum size of the data directory: twice the live data and history, plus 150 MiB.
     #[must_use]
     pub fn data_dir_max(&self, today: u32) -> u64 {
-        2 * (self.live() + self.history(today)) + 150 * MIB
+        2 * (self.live_bytes() + self.history_bytes(today)) + 150 * MIB
     }
 
     /// Maximum memory usage at startup: the live data plus 100 MiB.
     #[must_use]
     pub fn memory_max(&self) -> u64 {
-        self.live() + 100 * MIB
+        self.live_bytes() + 100 * MIB
     }
 }
 
@@ -98,8 +98,8 @@ impl Gauge {
 
     /// Describes the measurement that is highest relative to its limit.
     #[must_use]
-    pub fn worst(&self) -> String {
-        worst_of(&self.readings)
+    pub fn describe_worst(&self) -> String {
+        describe_worst_reading(&self.readings)
     }
 
     /// Describes each series of consecutive measurements above their limits.
@@ -111,14 +111,14 @@ impl Gauge {
                 let (first, last) = (series.first()?.0, series.last()?.0);
                 Some(format!(
                     "from day {first} to day {last}, at worst {}",
-                    worst_of(series)
+                    describe_worst_reading(series)
                 ))
             })
             .collect()
     }
 }
 
-fn worst_of(readings: &[(u32, u64, u64)]) -> String {
+fn describe_worst_reading(readings: &[(u32, u64, u64)]) -> String {
     let worst = readings
         .iter()
         .max_by_key(|(_, bytes, limit)| bytes * 1_000 / limit);
@@ -140,12 +140,16 @@ mod tests {
         let mut budget = Budget::default();
         budget.record_change(1, "a", 1_000);
         budget.record_change(2, "a", 30);
-        assert_eq!((budget.live(), budget.history(3)), (30, 2_000));
+        assert_eq!((budget.live_bytes(), budget.history_bytes(3)), (30, 2_000));
         assert_eq!(budget.data_dir_max(3), 4_060 + 150 * MIB);
         assert_eq!(budget.memory_max(), 30 + 100 * MIB);
         budget.record_change(10, "a", 0);
         assert_eq!(
-            (budget.live(), budget.history(33), budget.history(34)),
+            (
+                budget.live_bytes(),
+                budget.history_bytes(33),
+                budget.history_bytes(34)
+            ),
             (0, 1_030, 30)
         );
         assert_eq!(budget.data_dir_max(42), 150 * MIB);
@@ -155,7 +159,7 @@ mod tests {
     fn history_is_limited_to_100_changes() {
         let mut budget = Budget::default();
         (0..150).for_each(|_| budget.record_change(1, "a", 10));
-        assert_eq!(budget.history(1), 1_000);
+        assert_eq!(budget.history_bytes(1), 1_000);
     }
 
     #[test]

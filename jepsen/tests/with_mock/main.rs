@@ -11,12 +11,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use jepsen::chaos::ChaosTimeouts;
-use jepsen::chaos::faults::Group;
-use jepsen::chaos::network::Kind;
+use jepsen::chaos::faults::FaultGroup;
+use jepsen::chaos::network::PartitionMethod;
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{announcement, chaos, first_starts, kill_all, leader_kill, pause_leader, upgrade};
-use loadtest::process::Scratch;
-use loadtest::run::{Check, Plan, Workload};
+use loadtest::process::ScratchDir;
+use loadtest::run::{Plan, VerificationLevel, Workload};
 
 mod server;
 
@@ -43,13 +43,13 @@ fn main() {
 }
 
 /// Returns a path to this program under a file name that selects the bug.
-fn mock(scratch: &Scratch, bug: &str) -> PathBuf {
+fn mock_binary_path(scratch: &ScratchDir, bug: &str) -> PathBuf {
     let link = scratch.path().join(format!("mock-{bug}"));
     std::os::unix::fs::symlink(std::env::current_exe().expect("own path"), &link).expect("link");
     link
 }
 
-fn expect(report: &Report, verdict: Verdict, what: &str) {
+fn assert_verdict(report: &Report, verdict: Verdict, what: &str) {
     if report.verdict() != verdict {
         report.print().expect("stdout");
         panic!("{what}: {} where {verdict} was expected", report.verdict());
@@ -57,7 +57,7 @@ fn expect(report: &Report, verdict: Verdict, what: &str) {
 }
 
 async fn leader_kill(bug: &str) -> Report {
-    let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
+    let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let plan = leader_kill::Plan {
         nodes: 3,
         count: 2,
@@ -67,15 +67,15 @@ async fn leader_kill(bug: &str) -> Report {
         // There is no latency guarantee for a mock on a busy machine.
         failover_p99: None,
     };
-    leader_kill::run(&mock(&scratch, bug), &scratch, plan)
+    leader_kill::run(&mock_binary_path(&scratch, bug), &scratch, plan)
         .await
         .expect("carried out")
 }
 
 async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
-    let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
+    let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let (directory, output) = (scratch.path().join("nodes"), scratch.path().join("out"));
-    let mut limits = ChaosTimeouts::scaled_by(10);
+    let mut limits = ChaosTimeouts::with_multiplier(10);
     if bug == "deaf-listener" {
         // This mock never notifies listeners, so a long timeout is pointless.
         limits.listeners = Duration::from_secs(3);
@@ -84,13 +84,13 @@ async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
         seed,
         duration: Duration::from_secs(seconds),
         nodes: 3,
-        faults: Some(vec![Group::Kill, Group::Pause]),
-        network: Kind::Cutter,
+        faults: Some(vec![FaultGroup::Kill, FaultGroup::Pause]),
+        network: PartitionMethod::Cutter,
         write_timeout: None,
         environment: Vec::new(),
         limits,
     };
-    let report = chaos::run(&mock(&scratch, bug), &directory, &output, &plan)
+    let report = chaos::run(&mock_binary_path(&scratch, bug), &directory, &output, &plan)
         .await
         .expect("carried out");
     for name in ["history.json", "timeline.html", "report.json"] {
@@ -102,32 +102,37 @@ async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
     report
 }
 
-async fn pause(bug: &str) -> Report {
-    let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
-    pause_leader::run(&mock(&scratch, bug), &scratch, 1, Duration::from_secs(2))
-        .await
-        .expect("carried out")
+async fn run_pause_leader(bug: &str) -> Report {
+    let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
+    pause_leader::run(
+        &mock_binary_path(&scratch, bug),
+        &scratch,
+        1,
+        Duration::from_secs(2),
+    )
+    .await
+    .expect("carried out")
 }
 
 async fn correct_server_passes_all_scenarios() {
-    let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
-    let right = mock(&scratch, "right");
-    let below = |name: &str| Scratch::new(Some(&scratch.path().join(name)), "run").expect("scratch");
+    let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
+    let right = mock_binary_path(&scratch, "right");
+    let below = |name: &str| ScratchDir::new(Some(&scratch.path().join(name)), "run").expect("scratch");
     let report = announcement::run(&right, &below("announcement"), false)
         .await
         .expect("carried out");
-    expect(&report, Verdict::Passed, "announcement");
+    assert_verdict(&report, Verdict::Passed, "announcement");
     let report = first_starts::run(&right, &below("first"), 2, "none", 0.0)
         .await
         .expect("carried out");
-    expect(&report, Verdict::Passed, "first-starts");
+    assert_verdict(&report, Verdict::Passed, "first-starts");
     let report = kill_all::run(&right, &below("all"), 3, 1, 1)
         .await
         .expect("carried out");
-    expect(&report, Verdict::Passed, "kill-all");
-    expect(&run_upgrade("right").await, Verdict::Passed, "upgrade");
-    expect(&leader_kill("right").await, Verdict::Passed, "leader-kill");
-    expect(&pause("right").await, Verdict::Passed, "pause-leader");
+    assert_verdict(&report, Verdict::Passed, "kill-all");
+    assert_verdict(&run_upgrade("right").await, Verdict::Passed, "upgrade");
+    assert_verdict(&leader_kill("right").await, Verdict::Passed, "leader-kill");
+    assert_verdict(&run_pause_leader("right").await, Verdict::Passed, "pause-leader");
     // The run continues until each fault group has occurred and there was enough activity. A slow machine may cause
     // more unknown outcomes than the checker can decide; only then is another seed tried.
     let mut report = chaos_run("right", 7, 6).await;
@@ -136,7 +141,7 @@ async fn correct_server_passes_all_scenarios() {
             report = chaos_run("right", seed, 6).await;
         }
     }
-    expect(&report, Verdict::Passed, "chaos");
+    assert_verdict(&report, Verdict::Passed, "chaos");
 }
 
 /// Repeats `run` until it detects the bug. A buggy mock misbehaves only occasionally, so a single run may miss it.
@@ -158,16 +163,16 @@ async fn lost_acknowledged_writes_are_detected() {
 
 /// Upgrades from the correct mock to one with the given bug.
 async fn run_upgrade(bug: &str) -> Report {
-    let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
+    let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let plan = upgrade::Plan {
-        from: mock(&scratch, "older"),
+        from: mock_binary_path(&scratch, "older"),
         writers: 4,
         clients: 0,
         rate: 100.0,
         between: Duration::from_millis(200),
         patience: if bug == "right" { 10 } else { 1 },
     };
-    upgrade::run(&mock(&scratch, bug), &scratch, &plan)
+    upgrade::run(&mock_binary_path(&scratch, bug), &scratch, &plan)
         .await
         .expect("carried out")
 }
@@ -186,7 +191,10 @@ async fn applied_rejected_writes_are_detected() {
 }
 
 async fn stale_resumed_leader_is_detected() {
-    assert_detects("stale reads after a pause", async |_| pause("late-stale").await).await;
+    assert_detects("stale reads after a pause", async |_| {
+        run_pause_leader("late-stale").await
+    })
+    .await;
 }
 
 async fn stale_reads_double_applies_blind_cas_and_missed_notifications_are_detected() {
@@ -197,13 +205,13 @@ async fn stale_reads_double_applies_blind_cas_and_missed_notifications_are_detec
 
 async fn load_is_measured_and_wrong_responses_are_counted() {
     for rate in [None, Some(300.0)] {
-        let figures = load("right", rate, MEASURED).await;
+        let figures = run_load("right", rate, MEASUREMENT_DURATION).await;
         assert!(figures.operations > 0, "{figures:?}");
         assert_eq!(figures.errors.lost, 0, "{figures:?}");
         assert!(figures.server_rss_mib.is_some_and(|mib| mib > 0.0), "{figures:?}");
         if let Some(rate) = rate {
             // After a stall the generator temporarily exceeds the offered rate, but never the cumulative offered load.
-            let offered = rate * (WARM_UP + MEASURED).as_secs_f64();
+            let offered = rate * (WARM_UP + MEASUREMENT_DURATION).as_secs_f64();
             assert!(figures.operations as f64 <= offered + 1.0, "{figures:?}");
         }
     }
@@ -211,7 +219,7 @@ async fn load_is_measured_and_wrong_responses_are_counted() {
     let mut lost = 0;
     for doublings in 0..5 {
         if lost == 0 {
-            lost = load("lost-ack", None, MEASURED * (1 << doublings))
+            lost = run_load("lost-ack", None, MEASUREMENT_DURATION * (1 << doublings))
                 .await
                 .errors
                 .lost;
@@ -224,13 +232,18 @@ async fn load_is_measured_and_wrong_responses_are_counted() {
 const WARM_UP: Duration = Duration::from_millis(100);
 
 /// Duration of the measurement.
-const MEASURED: Duration = Duration::from_millis(700);
+const MEASUREMENT_DURATION: Duration = Duration::from_millis(700);
 
-async fn load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::figures::Figures {
-    let scratch = Scratch::new(None, "jepsen-mock").expect("scratch");
-    let port = loadtest::ports::pairs(1).expect("ports")[0];
-    let spec =
-        jepsen::node::Spec::standalone(mock(&scratch, bug), 1, port, scratch.path().join("n")).expect("spec");
+async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::figures::RunResults {
+    let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
+    let port = loadtest::ports::free_port_pairs(1).expect("ports")[0];
+    let spec = jepsen::node::NodeSpec::standalone(
+        mock_binary_path(&scratch, bug),
+        1,
+        port,
+        scratch.path().join("n"),
+    )
+    .expect("spec");
     let mut node = jepsen::node::Node::new(spec);
     node.start().expect("starts");
     node.wait_until_writable(Duration::from_secs(60))
@@ -251,7 +264,7 @@ fn load_plan(port: u16, rate: Option<f64>, duration: Duration, pids: Vec<u32>) -
         size: 200,
         keys: 40,
         rate,
-        check: Check::Content,
+        check: VerificationLevel::Content,
         seed: 3,
         pids,
         sync_metric: String::new(),

@@ -28,10 +28,10 @@ const RESUME_WINDOW: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The register that stores the current leader.
-const LEADER: &str = "leader";
+const LEADER_REGISTER: &str = "leader";
 
 /// Prefix of a stored value. A value without it means that the register was deleted.
-const PRESENT: char = '=';
+const VALUE_PREFIX: char = '=';
 
 struct Mock {
     id: u64,
@@ -83,7 +83,7 @@ pub(crate) fn serve() {
     let address = format!("{}:{}", variable("RNACOS_SDK_HOST"), variable("RNACOS_HTTP_PORT"));
     for stream in TcpListener::bind(address).expect("port").incoming().flatten() {
         let mock = Arc::clone(&mock);
-        std::thread::spawn(move || mock.connection(stream));
+        std::thread::spawn(move || mock.serve_connection(stream));
     }
 }
 
@@ -100,7 +100,7 @@ impl Mock {
     }
 
     /// Returns true if this process was recently resumed after a pause.
-    fn just_resumed(&self) -> bool {
+    fn was_recently_resumed(&self) -> bool {
         let slept = self.alive.lock().expect("never poisoned").elapsed() > PAUSE_THRESHOLD;
         slept
             || self
@@ -110,7 +110,7 @@ impl Mock {
                 .is_some_and(|woke| woke.elapsed() < RESUME_WINDOW)
     }
 
-    fn connection(self: &Arc<Self>, stream: TcpStream) {
+    fn serve_connection(self: &Arc<Self>, stream: TcpStream) {
         let _ = stream.set_nodelay(true);
         let mut reader = BufReader::new(stream.try_clone().expect("clone"));
         let mut writer = stream;
@@ -138,11 +138,13 @@ impl Mock {
         let turn = self.requests.fetch_add(1, Ordering::Relaxed) % BUG_FREQUENCY == BUG_FREQUENCY - 1;
         match (method, path) {
             ("GET", "/nacos/v1/raft/metrics") => (200, self.metrics()),
-            ("GET", "/nacos/v1/cs/history") => (200, format!(r#"{{"totalCount":{}}}"#, self.newest(key).0)),
+            ("GET", "/nacos/v1/cs/history") => {
+                (200, format!(r#"{{"totalCount":{}}}"#, self.newest_value(key).0))
+            }
             ("GET", "/nacos/v1/cs/configs") => {
-                let (_, found) = self.newest(key);
-                let stale =
-                    (self.bug == "stale-read" && turn) || (self.bug == "late-stale" && self.just_resumed());
+                let (_, found) = self.newest_value(key);
+                let stale = (self.bug == "stale-read" && turn)
+                    || (self.bug == "late-stale" && self.was_recently_resumed());
                 let before = self.before.lock().expect("never poisoned").get(key).cloned();
                 match if stale { before.unwrap_or(None) } else { found } {
                     Some(content) => (200, content),
@@ -151,7 +153,7 @@ impl Mock {
             }
             ("POST", "/nacos/v1/cs/configs") => self.publish(key, parameters, turn && key != "probe"),
             ("DELETE", "/nacos/v1/cs/configs") => {
-                self.set_if(key, None, |_| true);
+                self.compare_and_set(key, None, |_| true);
                 (200, "true".into())
             }
             _ => (404, String::new()),
@@ -168,21 +170,21 @@ impl Mock {
                 Some((words.next()?, words.nth(1)?))
             })
             .collect();
-        let begun = std::time::Instant::now();
+        let started = std::time::Instant::now();
         let hold = Duration::from_secs(29);
-        while begun.elapsed() < hold {
+        while started.elapsed() < hold {
             let changed = has.iter().filter(|(key, md5)| {
-                let (_, found) = self.newest(key);
+                let (_, found) = self.newest_value(key);
                 found
                     .map(|found| jepsen::api::md5_hex(&found))
                     .unwrap_or_default()
                     != **md5
             });
-            let told: String = changed.map(|(key, _)| format!("{key}%02jepsen%01")).collect();
-            let is_first_look = begun.elapsed() < POLL_INTERVAL;
+            let reported: String = changed.map(|(key, _)| format!("{key}%02jepsen%01")).collect();
+            let is_first_look = started.elapsed() < POLL_INTERVAL;
             // With the `deaf-listener` bug, the server compares once when the poll arrives, and never again.
-            if !told.is_empty() && (is_first_look || self.bug != "deaf-listener") {
-                return (200, told + "\n");
+            if !reported.is_empty() && (is_first_look || self.bug != "deaf-listener") {
+                return (200, reported + "\n");
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -199,7 +201,7 @@ impl Mock {
         if self.bug == "lost-ack" && turn {
             return (200, "true".into());
         }
-        let applied = self.set_if(key, Some(&content), |found| {
+        let applied = self.compare_and_set(key, Some(&content), |found| {
             parameters.get("casMd5").is_none_or(|wanted| {
                 found.is_some_and(|found| jepsen::api::md5_hex(found) == *wanted) || self.bug == "blind-cas"
             })
@@ -211,7 +213,7 @@ impl Mock {
             let (mock, key) = (Arc::clone(self), key.to_owned());
             std::thread::spawn(move || {
                 std::thread::sleep(Duration::from_millis(100));
-                mock.set_if(&key, Some(&content), |_| true);
+                mock.compare_and_set(&key, Some(&content), |_| true);
             });
         }
         if applied {
@@ -231,8 +233,8 @@ impl Mock {
         let leader = (1..=9).find_map(|id| alive(&id)).unwrap_or(self.id);
         // The leader is stored in an ordinary register, whose version number is the term.
         let name = leader.to_string();
-        self.set_if(LEADER, Some(&name), |found| found != Some(&name));
-        let (term, _) = self.newest(LEADER);
+        self.compare_and_set(LEADER_REGISTER, Some(&name), |found| found != Some(&name));
+        let (term, _) = self.newest_value(LEADER_REGISTER);
         let state = if leader == self.id { "Leader" } else { "Follower" };
         let id = self.id;
         format!(
@@ -241,7 +243,7 @@ impl Mock {
     }
 
     /// Returns the newest version number and value of a register; `(0, None)` if it was never set.
-    fn newest(&self, key: &str) -> (u64, Option<String>) {
+    fn newest_value(&self, key: &str) -> (u64, Option<String>) {
         let mut number = self
             .seen
             .lock()
@@ -260,20 +262,25 @@ impl Mock {
             0 => String::new(),
             _ => fs::read_to_string(self.value_file(key, number)).expect("linked whole and never removed"),
         };
-        (number, text.strip_prefix(PRESENT).map(str::to_owned))
+        (number, text.strip_prefix(VALUE_PREFIX).map(str::to_owned))
     }
 
     /// Sets a register if its newest value satisfies `wanted`. Returns whether it was set.
-    fn set_if(&self, key: &str, content: Option<&str>, wanted: impl Fn(Option<&str>) -> bool) -> bool {
+    fn compare_and_set(
+        &self,
+        key: &str,
+        content: Option<&str>,
+        wanted: impl Fn(Option<&str>) -> bool,
+    ) -> bool {
         // A killed process may leave a temporary file that is already linked into place. Writing to it again would
         // change that value, so each process uses its own file names.
         let number = self.drafts.fetch_add(1, Ordering::Relaxed);
         let draft = format!("draft{}.{}.{number}", self.id, std::process::id());
         let draft = self.store.join(draft);
-        let text = content.map_or(String::new(), |content| format!("{PRESENT}{content}"));
+        let text = content.map_or(String::new(), |content| format!("{VALUE_PREFIX}{content}"));
         fs::write(&draft, text).expect("write");
         let done = loop {
-            let (number, found) = self.newest(key);
+            let (number, found) = self.newest_value(key);
             if !wanted(found.as_deref()) {
                 break false;
             }
@@ -291,12 +298,14 @@ impl Mock {
     }
 
     fn value_file(&self, key: &str, number: u64) -> PathBuf {
-        self.store.join("configs").join(format!("{}@{number}", name(key)))
+        self.store
+            .join("configs")
+            .join(format!("{}@{number}", encode_file_name(key)))
     }
 }
 
 /// Encodes a key as a file name.
-fn name(key: &str) -> String {
+fn encode_file_name(key: &str) -> String {
     key.replace('/', "_")
 }
 

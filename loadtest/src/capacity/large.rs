@@ -12,10 +12,11 @@ use proto::nacos::naming::NotifySubscriberRequest;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CapacityPlan, Figures, REQUEST_TIMEOUT, for_each_client, mib, register, send_request, subscription,
+    CapacityPlan, LabelledResults, REQUEST_TIMEOUT, for_each_client, mib, register, send_request,
+    subscription,
 };
 use crate::content::SeededRng;
-use crate::grpc::{ClientOptions, OnPush, Sdk, parse_success};
+use crate::grpc::{ClientOptions, PushHandler, Sdk, parse_success};
 use crate::naming::GROUP;
 
 const SERVICE: &str = "wide";
@@ -24,11 +25,11 @@ const VERIFY_ONE_IN: usize = 100;
 /// Size of the large config.
 const CONFIG_BYTES: usize = 10_000_000;
 /// Interval at which a condition is checked.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Registers one more instance in a service with many instances and many subscribers.
-pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
-    let count = plan.scaled(10_000);
+pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
+    let count = plan.scale_count(10_000);
     let instances = plan.each.unwrap_or(count).clamp(1, 10_000);
     let described = "m".repeat(plan.metadata_bytes);
     let (mut provider, mut newcomer) = (plan.open().await?, plan.open().await?);
@@ -36,7 +37,7 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
 
     let (complete, list_bytes) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     let (counted, measured) = (Arc::clone(&complete), Arc::clone(&list_bytes));
-    let check: OnPush = Arc::new(move |push| {
+    let check: PushHandler = Arc::new(move |push| {
         let list = push.read::<NotifySubscriberRequest<'_>>();
         if list.is_ok_and(|list| list.service_info.hosts.len() == instances + 1) {
             counted.fetch_add(1, Relaxed);
@@ -52,7 +53,7 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
             Arc::clone(&check)
         };
         clients.push(
-            plan.open_as(
+            plan.open_with_options(
                 ClientOptions {
                     skims,
                     ..plan.client_options()
@@ -65,18 +66,18 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     for_each_client(&mut clients, async |_, sdk| {
         sdk.send_and_count_bytes(&subscription(SERVICE)).await?;
         // A client that identifies as the Java SDK also receives the list as a push.
-        wait_until("the first push", || sdk.pushed().0 >= 1).await
+        wait_until("the first push", || sdk.push_stats().0 >= 1).await
     })
     .await?;
 
-    let pushed_bytes = |clients: &[Sdk]| clients.iter().map(|sdk| sdk.pushed().1).sum::<u64>();
-    let (before, begun) = (pushed_bytes(&clients), Instant::now());
+    let pushed_bytes = |clients: &[Sdk]| clients.iter().map(|sdk| sdk.push_stats().1).sum::<u64>();
+    let (before, started) = (pushed_bytes(&clients), Instant::now());
     register(&mut newcomer, SERVICE, instances..instances + 1, &described).await?;
     wait_until("the change to reach all subscribers", || {
-        clients.iter().all(|sdk| sdk.pushed().0 >= 2)
+        clients.iter().all(|sdk| sdk.push_stats().0 >= 2)
     })
     .await?;
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let checking = count.div_ceil(VERIFY_ONE_IN);
     anyhow::ensure!(complete.load(Relaxed) == checking, "a list is missing instances");
     Ok(vec![
@@ -92,8 +93,8 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
 }
 
 /// Many clients read a large config concurrently, while another one repeatedly reads a small config.
-pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
-    let (mut other, content) = (plan.open().await?, properties(CONFIG_BYTES));
+pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
+    let (mut other, content) = (plan.open().await?, random_properties(CONFIG_BYTES));
     for (data_id, content) in [("large", &*content), ("small", "a=1")] {
         let publish = ConfigPublishRequest {
             data_id: data_id.into(),
@@ -103,7 +104,7 @@ pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         };
         parse_success::<ConfigPublishResponse<'_>>(&send_request(&mut other, &publish).await?)?;
     }
-    let mut readers = plan.open_many(plan.scaled(200)).await?;
+    let mut readers = plan.open_many(plan.scale_count(200)).await?;
     let (before, large, is_over) = (plan.usage()?, query("large"), AtomicBool::new(false));
     let reading = async {
         let sizes = try_join_all(readers.iter_mut().map(|sdk| sdk.send_and_count_bytes(&large))).await;
@@ -113,11 +114,11 @@ pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let watching = async {
         let (mut longest, mut rss_bytes) = (Duration::ZERO, 0);
         while !is_over.load(Relaxed) {
-            let begun = Instant::now();
+            let started = Instant::now();
             parse_success::<ConfigQueryResponse<'_>>(&send_request(&mut other, &query("small")).await?)?;
-            longest = longest.max(begun.elapsed());
+            longest = longest.max(started.elapsed());
             rss_bytes = rss_bytes.max(plan.usage()?.rss_bytes);
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok((longest, rss_bytes))
     };
@@ -151,10 +152,10 @@ fn query(data_id: &str) -> ConfigQueryRequest<'_> {
 }
 
 /// Lines with random values, which can be compressed about as well as real configs.
-fn properties(bytes: usize) -> String {
+fn random_properties(bytes: usize) -> String {
     let (mut dice, mut text) = (SeededRng::new(1), String::new());
     while text.len() < bytes {
-        let (rule, limit) = (dice.below(100_000), dice.below(1_000_000));
+        let (rule, limit) = (dice.next_below(100_000), dice.next_below(1_000_000));
         text += &format!("gateway.routes.rule-{rule}.requests-per-second={limit}\n");
     }
     text.truncate(bytes);
@@ -165,7 +166,7 @@ async fn wait_until(what: &str, is_true: impl Fn() -> bool) -> anyhow::Result<()
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     while !is_true() {
         anyhow::ensure!(Instant::now() < deadline, "timed out waiting for {what}");
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CapacityPlan, Case, Figures, REQUEST_TIMEOUT, bytes_per_item, for_each_client, listen, register,
+    CapacityPlan, Case, LabelledResults, REQUEST_TIMEOUT, bytes_per_item, for_each_client, listen, register,
     send_request,
 };
 use crate::grpc::{Sdk, parse_success};
@@ -18,19 +18,19 @@ use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
 
 /// Time for the pushes that follow the last request.
-const SETTLE: Duration = Duration::from_secs(2);
+const SETTLE_DELAY: Duration = Duration::from_secs(2);
 /// How long a node with all instances is observed. Each of its periodic tasks runs during this time.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(70);
 /// Delay between the queries of the client that measures list latency.
 const READ_INTERVAL: Duration = Duration::from_millis(5);
 /// Maximum number of instances that one connection registers.
-const CONNECTION_INSTANCES: usize = 50_000;
+const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 
 /// Measures listeners or subscriptions. The first of each client counts towards the client's own cost, because it
 /// starts the client's task.
-pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<Figures> {
+pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<LabelledResults> {
     let are_listeners = case == Case::Listeners;
-    let count = plan.scaled(18_000);
+    let count = plan.scale_count(18_000);
     let each = plan.each.unwrap_or(if are_listeners { 467 } else { 100 }).max(2);
     let watch = async |client: usize, sdk: &mut Sdk, numbers: Range<usize>| {
         let owner = if plan.own_names { client } else { 0 };
@@ -46,15 +46,15 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     let empty = plan.usage()?;
     let mut clients = plan.open_many(count).await?;
     for_each_client(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
-    sleep(SETTLE).await;
+    sleep(SETTLE_DELAY).await;
     let connected = plan.usage()?;
     for_each_client(&mut clients, async |client, sdk| {
         watch(client, sdk, 1..each).await
     })
     .await?;
-    sleep(SETTLE).await;
+    sleep(SETTLE_DELAY).await;
     let full = plan.usage()?;
-    anyhow::ensure!(clients.iter().all(Sdk::usable), "the node closed a connection");
+    anyhow::ensure!(clients.iter().all(Sdk::is_usable), "the node closed a connection");
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),
@@ -67,11 +67,11 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
 }
 
 /// Measures instances, which are registered over a few connections.
-pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
+pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
     let each = plan.each.unwrap_or(10).clamp(1, 10_000);
-    let services = plan.scaled(10_000_000).div_ceil(each);
+    let services = plan.scale_count(10_000_000).div_ceil(each);
     let connections = (services * each)
-        .div_ceil(CONNECTION_INSTANCES)
+        .div_ceil(INSTANCES_PER_CONNECTION_MAX)
         .max(super::CONCURRENCY);
     let mut clients = plan.open_many(connections).await?;
     let (empty, described) = (plan.usage()?, "m".repeat(plan.metadata_bytes));
@@ -86,12 +86,12 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         })
         .await
     };
-    let while_filling = longest_read(&mut reader, filling).await?;
+    let while_filling = max_read_latency_ms(&mut reader, filling).await?;
     let resting = async {
-        sleep(OBSERVATION_PERIOD.mul_f64(plan.scale).max(SETTLE)).await;
+        sleep(OBSERVATION_PERIOD.mul_f64(plan.scale).max(SETTLE_DELAY)).await;
         Ok(())
     };
-    let at_rest = longest_read(&mut reader, resting).await?;
+    let at_rest = max_read_latency_ms(&mut reader, resting).await?;
     let (full, listed) = (plan.usage()?, listed_count(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
     // The node caches a response for each service, and later evicts it.
@@ -101,7 +101,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         }
         Ok(())
     });
-    let while_read = longest_read(&mut reader, reading).await?;
+    let while_read = max_read_latency_ms(&mut reader, reading).await?;
     // Closing one connection removes its instances.
     clients.pop();
     let leaving = async {
@@ -111,11 +111,11 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
                 Instant::now() < deadline,
                 "the instances of a closed connection were not removed"
             );
-            sleep(SETTLE).await;
+            sleep(SETTLE_DELAY).await;
         }
         Ok(())
     };
-    let while_leaving = longest_read(&mut reader, leaving).await?;
+    let while_leaving = max_read_latency_ms(&mut reader, leaving).await?;
     Ok(vec![
         ("instances", count as f64),
         ("bytes each", bytes_per_item(empty, full, count)),
@@ -143,7 +143,7 @@ async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
 
 /// Repeatedly queries a list while some work runs. Returns the highest latency in milliseconds, which roughly bounds
 /// how long any registry lock was held.
-async fn longest_read(
+async fn max_read_latency_ms(
     reader: &mut Sdk,
     work: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<f64> {
@@ -151,9 +151,9 @@ async fn longest_read(
     let reading = async {
         let mut longest = Duration::ZERO;
         for service in (0..).take_while(|_| !is_over.get()) {
-            let begun = Instant::now();
+            let started = Instant::now();
             query(reader, service).await?;
-            longest = longest.max(begun.elapsed());
+            longest = longest.max(started.elapsed());
             sleep(READ_INTERVAL).await;
         }
         anyhow::Ok(longest.as_secs_f64() * 1e3)

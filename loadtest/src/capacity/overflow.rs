@@ -7,22 +7,24 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
-use super::{CONCURRENCY, CapacityPlan, Figures, for_each_client, listen, mib, register, send_request};
+use super::{
+    CONCURRENCY, CapacityPlan, LabelledResults, for_each_client, listen, mib, register, send_request,
+};
 use crate::grpc::{Sdk, parse_success};
 use crate::metrics::metric;
 use crate::naming::fanout::subscribe;
 
 /// Number of listeners or instances per request.
-const BATCH: usize = 100;
+const BATCH_SIZE: usize = 100;
 /// The run fails if the node rejects nothing within this many rounds, each with new clients.
 const ROUNDS_MAX: usize = 2_000;
 /// The run fails if the node rejects none of this many connections.
 const CONNECTIONS_MAX: usize = 2_000_000;
 
-pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
-    let (mut held, mut figures) = (Vec::new(), Figures::new());
+pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
+    let (mut held, mut figures) = (Vec::new(), LabelledResults::new());
     let padding = "n".repeat(230);
-    let listeners = fill(
+    let listeners = fill_until_rejected(
         plan,
         &mut held,
         100,
@@ -30,14 +32,14 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         async |sdk, request| {
             listen(
                 sdk,
-                (0..BATCH).map(|number| format!("{padding}-{request}-{number}")),
+                (0..BATCH_SIZE).map(|number| format!("{padding}-{request}-{number}")),
             )
             .await
         },
     );
-    figures.push(("listeners", (listeners.await? * BATCH) as f64));
+    figures.push(("listeners", (listeners.await? * BATCH_SIZE) as f64));
     figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
-    let subscriptions = fill(
+    let subscriptions = fill_until_rejected(
         plan,
         &mut held,
         2_000,
@@ -47,10 +49,10 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     figures.push(("subscriptions", subscriptions.await? as f64));
     figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
     let described = "m".repeat(plan.metadata_bytes);
-    let instances = fill(plan, &mut held, 500, "instance limit", async |sdk, request| {
-        register(sdk, &format!("service-{request}"), 0..BATCH, &described).await
+    let instances = fill_until_rejected(plan, &mut held, 500, "instance limit", async |sdk, request| {
+        register(sdk, &format!("service-{request}"), 0..BATCH_SIZE, &described).await
     });
-    figures.push(("instances", (instances.await? * BATCH) as f64));
+    figures.push(("instances", (instances.await? * BATCH_SIZE) as f64));
     figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
 
     let failure = loop {
@@ -64,7 +66,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let answer = send_request(&mut held[0], &HealthCheckRequest::default()).await?;
     parse_success::<HealthCheckResponse<'_>>(&answer)?;
     anyhow::ensure!(
-        held.iter().all(Sdk::usable),
+        held.iter().all(Sdk::is_usable),
         "the node closed a connection that it had accepted"
     );
     // The metrics request needs a free file descriptor.
@@ -79,7 +81,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
 
 /// Opens clients, each of which sends `each` requests, until one is rejected with the message `refusal`. `send` gets a
 /// unique number for each request. Returns the number of accepted requests.
-async fn fill(
+async fn fill_until_rejected(
     plan: &CapacityPlan,
     held: &mut Vec<Sdk>,
     each: usize,

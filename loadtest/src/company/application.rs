@@ -21,10 +21,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::lists::{SERVICE_SIZE, ServiceView};
 use crate::content::SeededRng;
 use crate::figures::{histogram, record};
-use crate::grpc::{ClientOptions, OnPush, Sdk, grpc_address, parse_success};
-use crate::locked;
-use crate::naming::fanout::{CHANGE, register};
-use crate::naming::{GROUP, instance_of};
+use crate::grpc::{ClientOptions, PushHandler, Sdk, grpc_address, parse_success};
+use crate::lock_ignoring_poison;
+use crate::naming::fanout::{CHANGE_METADATA_KEY, register};
+use crate::naming::{GROUP, instance_number};
 
 /// Number of services that an application subscribes to, if that many exist.
 const SUBSCRIPTIONS: usize = 30;
@@ -38,10 +38,10 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before retrying after a rejection.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// All applications, and their statistics.
-pub(super) struct Company {
+pub(super) struct SimulatedApplications {
     /// gRPC addresses.
     nodes: Vec<SocketAddr>,
     /// Index of the killed node; out of range if there is none.
@@ -85,14 +85,14 @@ impl Default for PhaseStats {
     }
 }
 
-impl Company {
+impl SimulatedApplications {
     /// Creates the applications. `http` are the HTTP addresses of the nodes.
     pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
         let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
         let application = |_| {
             let mut known = BTreeMap::new();
             while known.len() < SUBSCRIPTIONS.min(services) {
-                known.insert(dice.below(services), ServiceView::default());
+                known.insert(dice.next_below(services), ServiceView::default());
             }
             Application {
                 version: Mutex::new((1, Instant::now())),
@@ -112,9 +112,9 @@ impl Company {
     }
 
     /// Triggers a change of an application's instance.
-    pub(super) fn change(&self, number: usize) {
+    pub(super) fn change_instance(&self, number: usize) {
         let application = &self.applications[number];
-        let mut version = locked(&application.version);
+        let mut version = lock_ignoring_poison(&application.version);
         *version = (version.0 + 1, Instant::now());
         application.changed.notify_one();
     }
@@ -126,17 +126,17 @@ impl Company {
     }
 
     /// Returns the first application at or after `from` that is not connected, or has a wrong list.
-    pub(super) fn first_unconverged(&self, from: usize) -> Option<usize> {
+    pub(super) fn first_unconverged_application(&self, from: usize) -> Option<usize> {
         let version_of = |number: usize| {
             self.applications
                 .get(number)
-                .map_or(0, |one| locked(&one.version).0)
+                .map_or(0, |one| lock_ignoring_poison(&one.version).0)
         };
         (from..self.applications.len()).find(|number| {
             let application = &self.applications[*number];
-            let is_settled =
-                locked(&application.settled_at).is_some_and(|node| node != self.lost.load(SeqCst));
-            let known = locked(&application.known);
+            let is_settled = lock_ignoring_poison(&application.settled_at)
+                .is_some_and(|node| node != self.lost.load(SeqCst));
+            let known = lock_ignoring_poison(&application.known);
             !is_settled
                 || !known
                     .iter()
@@ -146,7 +146,7 @@ impl Company {
 
     /// Returns the statistics since the last call.
     pub(super) fn take_stats(&self) -> PhaseStats {
-        std::mem::take(&mut locked(&self.tally))
+        std::mem::take(&mut lock_ignoring_poison(&self.tally))
     }
 
     fn service_name(&self, service: usize) -> String {
@@ -161,20 +161,23 @@ impl Company {
             .rsplit_once(&*self.prefix)
             .and_then(|(_, service)| service.parse().ok());
         let hosts = list.hosts.iter().filter_map(|host| {
-            let version = host.metadata.get(CHANGE)?.parse().ok()?;
-            Some((instance_of(&host.ip)? as usize, version))
+            let version = host.metadata.get(CHANGE_METADATA_KEY)?.parse().ok()?;
+            Some((instance_number(&host.ip)? as usize, version))
         });
         let news = service.and_then(|service: usize| {
-            let mut known = locked(&self.applications[number].known);
+            let mut known = lock_ignoring_poison(&self.applications[number].known);
             Some(known.get_mut(&service)?.apply(service, list.last_ref_time, hosts))
         });
         let Some(news) = news else { return };
-        let mut tally = locked(&self.tally);
+        let mut tally = lock_ignoring_poison(&self.tally);
         tally.lists += 1;
         tally.short_lists += u64::from(news.is_short);
         for (changed, seen) in news.changed {
             // If an instance has changed again, only the time of the later change is known.
-            if let Some((version, since)) = self.applications.get(changed).map(|one| *locked(&one.version))
+            if let Some((version, since)) = self
+                .applications
+                .get(changed)
+                .map(|one| *lock_ignoring_poison(&one.version))
                 && version == seen
             {
                 record(&mut tally.delays, since.elapsed());
@@ -184,19 +187,19 @@ impl Company {
 }
 
 /// Runs an application; never returns.
-pub(super) async fn run_application(company: Arc<Company>, number: usize) {
+pub(super) async fn run_application(company: Arc<SimulatedApplications>, number: usize) {
     let count = company.nodes.len();
     let mut node = number % count;
     loop {
         let Err(error) = run_on_node(&company, number, node).await;
-        *locked(&company.applications[number].settled_at) = None;
+        *lock_ignoring_poison(&company.applications[number].settled_at) = None;
         if node != company.lost.load(SeqCst) {
             {
-                let mut tally = locked(&company.tally);
+                let mut tally = lock_ignoring_poison(&company.tally);
                 tally.refusals += 1;
                 tally.first_refusal.get_or_insert_with(|| format!("{error:#}"));
             }
-            sleep(RETRY_AFTER).await;
+            sleep(RETRY_DELAY).await;
         }
         // The applications of a node are spread over all other nodes.
         node = (node + 1 + number / count % (count - 1).max(1)) % count;
@@ -205,7 +208,7 @@ pub(super) async fn run_application(company: Arc<Company>, number: usize) {
 
 /// Connects to a node and stays there until something fails.
 async fn run_on_node(
-    company: &Arc<Company>,
+    company: &Arc<SimulatedApplications>,
     number: usize,
     node: usize,
 ) -> anyhow::Result<std::convert::Infallible> {
@@ -214,10 +217,10 @@ async fn run_on_node(
         let _turn = company.starting.acquire().await?;
         start(company, number, node).await?
     };
-    *locked(&application.settled_at) = Some(node);
+    *lock_ignoring_poison(&application.settled_at) = Some(node);
     loop {
         tokio::select! {
-            () = sdk.ended() => anyhow::bail!("the node closed the connection"),
+            () = sdk.wait_until_closed() => anyhow::bail!("the node closed the connection"),
             () = application.changed.notified() => register_instance(company, number, &mut sdk).await?,
             () = sleep(HEALTH_CHECK_INTERVAL) => {
                 parse_success::<HealthCheckResponse<'_>>(&send_request(&mut sdk, &HealthCheckRequest::default()).await?)?;
@@ -226,22 +229,22 @@ async fn run_on_node(
     }
 }
 
-async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Result<Sdk> {
-    let told = Arc::clone(company);
-    let on_push: OnPush = Arc::new(move |push| {
+async fn start(company: &Arc<SimulatedApplications>, number: usize, node: usize) -> anyhow::Result<Sdk> {
+    let reported = Arc::clone(company);
+    let on_push: PushHandler = Arc::new(move |push| {
         if push.type_name() == NotifySubscriberRequest::TYPE
             && let Ok(push) = push.read::<NotifySubscriberRequest<'_>>()
         {
-            told.record_list(number, &push.service_info);
+            reported.record_list(number, &push.service_info);
         }
     });
     let opened = timeout(
         REQUEST_TIMEOUT,
-        Sdk::open_as(ClientOptions::JAVA, company.nodes[node], on_push),
+        Sdk::open_with_options(ClientOptions::JAVA, company.nodes[node], on_push),
     );
     let mut sdk = opened.await.context("connect")??;
     register_instance(company, number, &mut sdk).await?;
-    let services: Vec<usize> = locked(&company.applications[number].known)
+    let services: Vec<usize> = lock_ignoring_poison(&company.applications[number].known)
         .keys()
         .copied()
         .collect();
@@ -272,10 +275,16 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
 }
 
 /// Registers the current version of an application's instance.
-async fn register_instance(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
-    let version = locked(&company.applications[number].version).0.to_string();
+async fn register_instance(
+    company: &SimulatedApplications,
+    number: usize,
+    sdk: &mut Sdk,
+) -> anyhow::Result<()> {
+    let version = lock_ignoring_poison(&company.applications[number].version)
+        .0
+        .to_string();
     let service = company.service_name(number / SERVICE_SIZE);
-    register(sdk, &service, number as u32, &[(CHANGE, &version)]).await
+    register(sdk, &service, number as u32, &[(CHANGE_METADATA_KEY, &version)]).await
 }
 
 async fn send_request(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {

@@ -11,12 +11,12 @@ use proto::nacos::config::{
 };
 use tokio::time::timeout;
 
-use super::{FanoutFigures, FanoutPlan, NOTIFICATION_TIMEOUT, PushMatcher, Subject, measure};
+use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
 use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::{GROUP, resolve};
 
 /// Performs the measurement.
-pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutFigures> {
+pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
     let config = Config {
@@ -32,7 +32,7 @@ struct Config {
     publisher: Sdk,
 }
 
-impl Subject for Config {
+impl FanoutTarget for Config {
     /// The pause keeps acknowledgements of the last change out of the next measurement.
     const PAUSE: Duration = Duration::from_millis(200);
 

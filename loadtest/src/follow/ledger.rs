@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// Time after its registration from which an instance must be in every list. The successor of a killed node starts to
 /// sync within this time.
-const SETTLED: Duration = Duration::from_secs(15);
+const VISIBILITY_DEADLINE: Duration = Duration::from_secs(15);
 
 /// One of the two registries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,12 +68,12 @@ impl Ledger {
     }
 
     /// Records that an application has registered, possibly just after a reconnect.
-    pub(super) fn registered(&self, instance: u32) {
+    pub(super) fn record_registration(&self, instance: u32) {
         self.state().alive[instance as usize].get_or_insert_with(Instant::now);
     }
 
     /// Records that an application is about to stop.
-    pub(super) fn stopped(&self, instance: u32) {
+    pub(super) fn record_stop(&self, instance: u32) {
         self.state().alive[instance as usize] = None;
     }
 
@@ -82,17 +82,17 @@ impl Ledger {
     }
 
     /// The instances of a service that every list must have.
-    pub(super) fn settled(&self, service: u32) -> Vec<u32> {
+    pub(super) fn required_instances(&self, service: u32) -> Vec<u32> {
         let state = self.state();
         let all = service * self.per_service..(service + 1) * self.per_service;
         let is_settled = |instance: &u32| {
             let since = state.alive[*instance as usize];
-            since.is_some_and(|since| since.elapsed() >= SETTLED)
+            since.is_some_and(|since| since.elapsed() >= VISIBILITY_DEADLINE)
         };
         all.filter(is_settled).collect()
     }
 
-    /// Checks a list. `settled` is the result of [`Ledger::settled`] from before the list was produced.
+    /// Checks a list. `required_instances` is the result of [`Ledger::required_instances`] from before the list was produced.
     pub(super) fn check_list(&self, side: RegistrySide, service: u32, settled: &[u32], listed: &[u32]) {
         let mut state = self.state();
         if side == RegistrySide::There && state.is_there_down {
@@ -134,15 +134,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_continuously_alive_instances_count_as_missing() {
         let ledger = Ledger::new(2, 2);
-        ledger.registered(2);
-        assert!(ledger.settled(1).is_empty(), "it is new");
-        tokio::time::advance(SETTLED).await;
-        ledger.registered(3);
-        let settled = ledger.settled(1);
+        ledger.record_registration(2);
+        assert!(ledger.required_instances(1).is_empty(), "it is new");
+        tokio::time::advance(VISIBILITY_DEADLINE).await;
+        ledger.record_registration(3);
+        let settled = ledger.required_instances(1);
         assert_eq!(settled, [2]);
         ledger.check_list(RegistrySide::Here, 1, &settled, &[2]);
         ledger.check_list(RegistrySide::Here, 1, &settled, &[3]);
-        ledger.stopped(2);
+        ledger.record_stop(2);
         ledger.check_list(RegistrySide::Here, 1, &settled, &[]);
         let (here, there) = ledger.stats();
         assert_eq!((here.lists, here.incomplete, here.empty), (3, 1, 1));

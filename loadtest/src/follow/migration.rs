@@ -22,19 +22,19 @@ pub use super::ledger::ListStats;
 use super::ledger::{Ledger, RegistrySide};
 use super::service;
 use super::sides::{GROUP, RegistryClient, Server};
-use crate::grpc::{OnPush, Sdk, grpc_address, parse_success};
+use crate::grpc::{PushHandler, Sdk, grpc_address, parse_success};
 use crate::metrics::metrics_text;
 use crate::naming::InstanceList;
 use crate::naming::fanout::register;
 use crate::peers::RunningServer;
-use crate::process::Scratch;
+use crate::process::ScratchDir;
 
 /// Number of instances of each service.
 const INSTANCES: u32 = 2;
 /// Number of rnacos nodes.
 const NODES: usize = 3;
 /// Time that an application needs to stop and start.
-const RESTART: Duration = Duration::from_millis(500);
+const RESTART_DURATION: Duration = Duration::from_millis(500);
 /// Interval at which clients check whether they have to reconnect or migrate.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between two full reads of all lists.
@@ -44,7 +44,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which the run is aborted if r-nacos does not list all instances again.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Time for the initial sync, and for the last migrations to propagate to the other side.
-const SETTLE: Duration = Duration::from_secs(20);
+const SETTLE_DELAY: Duration = Duration::from_secs(20);
 
 /// Parameters of the run.
 #[derive(Debug, Clone)]
@@ -63,7 +63,7 @@ pub struct MigrationPlan {
 
 /// Results of a migration run.
 #[derive(Debug, Clone, Serialize)]
-pub struct MigrationFigures {
+pub struct MigrationResults {
     /// Number of services.
     pub services: u32,
     /// Number of applications that have migrated.
@@ -78,7 +78,7 @@ pub struct MigrationFigures {
     pub emptied: u32,
 }
 
-impl fmt::Display for MigrationFigures {
+impl fmt::Display for MigrationResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{} services, {} applications moved", self.services, self.moved)?;
         for (name, found) in [("rnacos nodes", &self.here), ("r-nacos", &self.there)] {
@@ -99,7 +99,7 @@ impl fmt::Display for MigrationFigures {
     }
 }
 
-impl MigrationFigures {
+impl MigrationResults {
     /// Returns true if no list was missing a live instance.
     #[must_use]
     pub fn is_complete(&self) -> bool {
@@ -109,15 +109,15 @@ impl MigrationFigures {
 
 /// Where an application registers, and when it migrates.
 #[derive(Debug, Clone)]
-struct Route {
+struct MigrationSchedule {
     there: SocketAddr,
     here: Vec<SocketAddr>,
     moves_at: Option<Instant>,
 }
 
 /// Starts all servers and applications, migrates the applications, and checks the lists that subscribers receive.
-pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationFigures> {
-    let scratch = Scratch::new(None, "loadtest-moving")?;
+pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
+    let scratch = ScratchDir::new(None, "loadtest-moving")?;
     let r_nacos = Server {
         path: plan.r_nacos.clone(),
         is_r_nacos: true,
@@ -136,30 +136,30 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationFigures> {
     let here_at: Vec<SocketAddr> = here_at.map(|at| at.parse()).collect::<Result<_, _>>()?;
     let ledger = Arc::new(Ledger::new(plan.services, INSTANCES));
     let mut clients = JoinSet::new();
-    let begun = Instant::now();
+    let started = Instant::now();
     let half = plan.moves / 2;
     // The migrations begin after the initial sync, and pause while r-nacos restarts.
-    let first = begun + SETTLE * 2;
-    let restart = first + half + SETTLE;
-    let second = restart + SETTLE * 3;
+    let first = started + SETTLE_DELAY * 2;
+    let restart = first + half + SETTLE_DELAY;
+    let second = restart + SETTLE_DELAY * 3;
     for instance in 0..plan.services * INSTANCES {
         let share = half.mul_f64(f64::from(instance / INSTANCES) / f64::from(plan.services));
         let from = if instance % INSTANCES == 0 { first } else { second };
-        let route = Route {
+        let route = MigrationSchedule {
             there: there_at,
             here: here_at.clone(),
             moves_at: (!plan.is_alone).then_some(from + share),
         };
-        clients.spawn(application(instance, route, Arc::clone(&ledger)));
+        clients.spawn(run_application(instance, route, Arc::clone(&ledger)));
     }
     if let Some(first) = here_at.first() {
-        RegistryClient::of(*first).follow(there_at).await?;
+        RegistryClient::new(*first).start_sync(there_at).await?;
     }
-    sleep_until(begun + SETTLE).await;
+    sleep_until(started + SETTLE_DELAY).await;
     let sides = here_at.iter().map(|at| (RegistrySide::Here, *at));
     for (side, at) in sides.chain([(RegistrySide::There, there_at)]) {
-        clients.spawn(subscriber(side, at, plan.services, Arc::clone(&ledger)));
-        clients.spawn(reader(side, at, plan.services, Arc::clone(&ledger)));
+        clients.spawn(run_subscriber(side, at, plan.services, Arc::clone(&ledger)));
+        clients.spawn(run_reader(side, at, plan.services, Arc::clone(&ledger)));
     }
     if let Some(here) = &mut here {
         sleep_until(first + half / 2).await;
@@ -167,17 +167,17 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationFigures> {
         here.kill_and_start(follows)?;
     }
     sleep_until(if plan.is_alone {
-        begun + SETTLE * 2
+        started + SETTLE_DELAY * 2
     } else {
         restart
     })
     .await;
     let (whole_seconds, emptied) = restart_r_nacos(&mut there, there_at, plan, &ledger).await?;
     if !plan.is_alone {
-        sleep_until(second + half + SETTLE).await;
+        sleep_until(second + half + SETTLE_DELAY).await;
     }
     let (here_found, there_found) = ledger.stats();
-    Ok(MigrationFigures {
+    Ok(MigrationResults {
         services: plan.services,
         moved: if plan.is_alone {
             0
@@ -201,13 +201,13 @@ async fn restart_r_nacos(
 ) -> anyhow::Result<(f64, u32)> {
     ledger.set_remote_down(true);
     there.kill_and_start(0)?;
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut emptied = std::collections::BTreeSet::new();
-    let mut asker = RegistryClient::of(at);
+    let mut asker = RegistryClient::new(at);
     loop {
         let mut is_whole = true;
         for number in 0..plan.services {
-            let settled = ledger.settled(number);
+            let settled = ledger.required_instances(number);
             match asker.instances(&service(number)).await {
                 Ok(Some(listed)) => {
                     if !settled.is_empty() && !settled.iter().any(|one| listed.contains(one)) {
@@ -226,13 +226,13 @@ async fn restart_r_nacos(
             break;
         }
         anyhow::ensure!(
-            begun.elapsed() < RECOVERY_TIMEOUT,
+            started.elapsed() < RECOVERY_TIMEOUT,
             "r-nacos did not recover its instances in time"
         );
         sleep(POLL_INTERVAL).await;
     }
     ledger.set_remote_down(false);
-    Ok((begun.elapsed().as_secs_f64(), emptied.len() as u32))
+    Ok((started.elapsed().as_secs_f64(), emptied.len() as u32))
 }
 
 /// Returns the index of the Raft leader, which is the node that runs the sync.
@@ -247,7 +247,7 @@ async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
 }
 
 /// Runs an application with one instance. It reconnects like an SDK, and migrates at its scheduled time.
-async fn application(instance: u32, route: Route, ledger: Arc<Ledger>) {
+async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<Ledger>) {
     let name = service(instance / INSTANCES);
     let (mut has_moved, mut attempts) = (false, instance as usize);
     loop {
@@ -265,44 +265,50 @@ async fn application(instance: u32, route: Route, ledger: Arc<Ledger>) {
             sleep(POLL_INTERVAL).await;
             continue;
         };
-        ledger.registered(instance);
+        ledger.record_registration(instance);
         let is_time = |at: Instant| Instant::now() >= at;
-        while sdk.usable() && (has_moved || !route.moves_at.is_some_and(is_time)) {
+        while sdk.is_usable() && (has_moved || !route.moves_at.is_some_and(is_time)) {
             sleep(POLL_INTERVAL).await;
         }
         if !has_moved && route.moves_at.is_some_and(is_time) {
-            ledger.stopped(instance);
+            ledger.record_stop(instance);
             drop(sdk);
-            sleep(RESTART).await;
+            sleep(RESTART_DURATION).await;
             has_moved = true;
         }
     }
 }
 
 /// Subscribes to all services on a node, and checks every list that it receives.
-async fn subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
+async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
     let judging = Arc::clone(&ledger);
-    let on_push: OnPush = Arc::new(move |push: &Payload| {
+    let on_push: PushHandler = Arc::new(move |push: &Payload| {
         if push.type_name() != NotifySubscriberRequest::TYPE {
             return;
         }
-        let Ok(told) = push.read::<NotifySubscriberRequest<'_>>() else {
+        let Ok(reported) = push.read::<NotifySubscriberRequest<'_>>() else {
             return;
         };
-        let info = told.service_info;
+        let info = reported.service_info;
         let number = info
             .name
             .rsplit('.')
             .next()
             .and_then(|number| number.parse().ok());
         if let Some(number) = number {
-            let settled = judging.settled(number);
-            judging.check_list(side, number, &settled, &InstanceList::of(info).instances());
+            let settled = judging.required_instances(number);
+            judging.check_list(
+                side,
+                number,
+                &settled,
+                &InstanceList::from_service_info(info).instances(),
+            );
         }
     });
     loop {
-        if let Ok(Ok(sdk)) = timeout(CONNECT_TIMEOUT * 2, subscribed(at, services, &on_push)).await {
-            while sdk.usable() {
+        if let Ok(Ok(sdk)) = timeout(CONNECT_TIMEOUT * 2, connect_and_subscribe(at, services, &on_push)).await
+        {
+            while sdk.is_usable() {
                 sleep(POLL_INTERVAL).await;
             }
         }
@@ -310,7 +316,7 @@ async fn subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: A
     }
 }
 
-async fn subscribed(at: SocketAddr, services: u32, on_push: &OnPush) -> anyhow::Result<Sdk> {
+async fn connect_and_subscribe(at: SocketAddr, services: u32, on_push: &PushHandler) -> anyhow::Result<Sdk> {
     let mut sdk = Sdk::open(grpc_address(at), Arc::clone(on_push)).await?;
     for number in 0..services {
         let name = service(number);
@@ -327,11 +333,11 @@ async fn subscribed(at: SocketAddr, services: u32, on_push: &OnPush) -> anyhow::
 }
 
 /// Repeatedly reads the lists of all services.
-async fn reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
-    let mut asker = RegistryClient::of(at);
+async fn run_reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<Ledger>) {
+    let mut asker = RegistryClient::new(at);
     loop {
         for number in 0..services {
-            let settled = ledger.settled(number);
+            let settled = ledger.required_instances(number);
             // A missing response or a "not ready" error is not a wrong list.
             if let Ok(Some(listed)) = asker.instances(&service(number)).await {
                 ledger.check_list(side, number, &settled, &listed);

@@ -12,10 +12,10 @@ use tokio::time::timeout;
 use crate::http::{Connection, encode, write_form, write_request};
 use crate::naming::{InstanceList, list_request};
 use crate::peers::{Node, Peer, RunningServer};
-use crate::run::{CONFIGS, Check};
+use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// The API route for sync operations.
-pub(super) const FOLLOW: &str = "/nacos/v3/console/rnacos/follow";
+pub(super) const SYNC_API_PATH: &str = "/nacos/v3/console/rnacos/follow";
 /// Request timeout. The first list queries on a loaded server are slow.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -38,7 +38,7 @@ impl Server {
         Peer {
             name: if self.is_r_nacos { "r-nacos" } else { "rnacos" }.to_owned(),
             nodes,
-            check: Check::Content,
+            check: VerificationLevel::Content,
             sync_metric: String::new(),
         }
     }
@@ -76,9 +76,9 @@ impl Server {
     }
 
     /// Starts the server in its own directory.
-    pub(super) async fn start(&self, nodes: usize, folder: &Path) -> anyhow::Result<RunningServer> {
-        let folder = folder.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
-        RunningServer::start(&self.peer(nodes), &folder).await
+    pub(super) async fn start(&self, nodes: usize, dir: &Path) -> anyhow::Result<RunningServer> {
+        let dir = dir.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
+        RunningServer::start(&self.peer(nodes), &dir).await
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) struct RegistryClient {
 }
 
 impl RegistryClient {
-    pub(super) fn of(address: SocketAddr) -> RegistryClient {
+    pub(super) fn new(address: SocketAddr) -> RegistryClient {
         RegistryClient {
             address,
             connection: None,
@@ -104,7 +104,7 @@ impl RegistryClient {
         self.send().await
     }
 
-    pub(super) async fn form(
+    pub(super) async fn send_form(
         &mut self,
         verb: &str,
         target: &str,
@@ -122,7 +122,7 @@ impl RegistryClient {
     }
 
     async fn send(&mut self) -> anyhow::Result<(u16, Vec<u8>)> {
-        let mut connection = match self.connection.take().filter(Connection::usable) {
+        let mut connection = match self.connection.take().filter(Connection::is_usable) {
             Some(connection) => connection,
             None => timeout(REQUEST_TIMEOUT, Connection::open(self.address)).await??,
         };
@@ -135,7 +135,7 @@ impl RegistryClient {
 
     pub(super) async fn publish(&mut self, data_id: &str, content: &str) -> anyhow::Result<()> {
         let form = [("dataId", data_id), ("group", GROUP), ("content", content)];
-        let (status, body) = self.form("POST", CONFIGS, &form).await?;
+        let (status, body) = self.send_form("POST", CONFIGS_PATH, &form).await?;
         let is_done = status == 200 && body == b"true";
         anyhow::ensure!(
             is_done,
@@ -147,7 +147,7 @@ impl RegistryClient {
 
     pub(super) async fn config(&mut self, data_id: &str) -> anyhow::Result<Option<String>> {
         let query = encode(&[("dataId", data_id), ("group", GROUP)]);
-        let (status, body) = self.get(&format!("{CONFIGS}?{query}")).await?;
+        let (status, body) = self.get(&format!("{CONFIGS_PATH}?{query}")).await?;
         Ok((status == 200).then(|| String::from_utf8_lossy(&body).into_owned()))
     }
 
@@ -162,16 +162,16 @@ impl RegistryClient {
     }
 
     /// Starts syncing with the other server.
-    pub(super) async fn follow(&mut self, other: SocketAddr) -> anyhow::Result<()> {
+    pub(super) async fn start_sync(&mut self, other: SocketAddr) -> anyhow::Result<()> {
         let url = format!("http://{other}");
-        let begun = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         loop {
-            let (status, body) = self.form("POST", FOLLOW, &[("url", &url)]).await?;
+            let (status, body) = self.send_form("POST", SYNC_API_PATH, &[("url", &url)]).await?;
             if status == 200 {
                 return Ok(());
             }
             // A new cluster reaches the feature level a moment after its start.
-            let is_late = begun.elapsed() > REQUEST_TIMEOUT;
+            let is_late = started.elapsed() > REQUEST_TIMEOUT;
             anyhow::ensure!(!is_late, "follow: {status} {}", String::from_utf8_lossy(&body));
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
@@ -179,7 +179,7 @@ impl RegistryClient {
 
     /// Returns the sync status.
     pub(super) async fn status(&mut self) -> anyhow::Result<Value> {
-        let (_, body) = self.get(FOLLOW).await?;
+        let (_, body) = self.get(SYNC_API_PATH).await?;
         let mut answer: Value = serde_json::from_slice(&body)?;
         Ok(answer["data"].take())
     }

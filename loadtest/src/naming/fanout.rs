@@ -14,8 +14,8 @@ use proto::nacos::naming::{
 use proto::nacos::{Message as _, Payload};
 use tokio::time::timeout;
 
-use super::{GROUP, InstanceList, REGISTER, Registration, instance_of};
-use crate::fanout::{FanoutFigures, FanoutPlan, NOTIFICATION_TIMEOUT, PushMatcher, Subject, measure};
+use super::{GROUP, InstanceList, REGISTER, Registration, instance_number};
+use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
 use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::run::resolve;
 
@@ -23,15 +23,15 @@ use crate::run::resolve;
 const OTHER_INSTANCES: u32 = 9;
 
 /// Metadata key for the number of a change.
-pub const CHANGE: &str = "change";
+pub const CHANGE_METADATA_KEY: &str = "change";
 
 /// Performs the measurement. `publishes` is the number of changes of the instance.
-pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutFigures> {
+pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
     // Each run uses a new name, so that leftovers from earlier runs do not matter.
     let name = format!("load.fanout.{}.{}", std::process::id(), plan.clients);
-    let owners = owners(&name, &http).await?;
+    let owners = open_instance_connections(&name, &http).await?;
     measure(plan, &http, Service { name, owners }).await
 }
 
@@ -41,12 +41,12 @@ struct Service {
     owners: Vec<Sdk>,
 }
 
-impl Subject for Service {
+impl FanoutTarget for Service {
     /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
 
     fn push_matcher(&self) -> PushMatcher {
-        Arc::new(|push, round| change_in(push) == Some(round))
+        Arc::new(|push, round| pushed_change_number(push) == Some(round))
     }
 
     async fn join(&self, client: &mut Sdk) -> anyhow::Result<()> {
@@ -55,22 +55,28 @@ impl Subject for Service {
 
     async fn change(&mut self, number: u32) -> anyhow::Result<()> {
         let number = number.to_string();
-        register(&mut self.owners[0], &self.name, 0, &[(CHANGE, &number)]).await
+        register(
+            &mut self.owners[0],
+            &self.name,
+            0,
+            &[(CHANGE_METADATA_KEY, &number)],
+        )
+        .await
     }
 }
 
 /// Number of the change that a push contains.
-fn change_in(push: &Payload) -> Option<u32> {
+fn pushed_change_number(push: &Payload) -> Option<u32> {
     if push.type_name() != NotifySubscriberRequest::TYPE {
         return None;
     }
     let notify: NotifySubscriberRequest<'_> = push.read().ok()?;
-    let listed = InstanceList::of(notify.service_info);
+    let listed = InstanceList::from_service_info(notify.service_info);
     let changed = listed
         .hosts
         .iter()
-        .find(|host| instance_of(&host.ip) == Some(0))?;
-    changed.metadata.get(CHANGE)?.parse().ok()
+        .find(|host| instance_number(&host.ip) == Some(0))?;
+    changed.metadata.get(CHANGE_METADATA_KEY)?.parse().ok()
 }
 
 /// Subscribes to a service over a connection.
@@ -110,7 +116,7 @@ pub async fn register(
 }
 
 /// Opens a connection for each instance of the service.
-async fn owners(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<Sdk>> {
+async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<Sdk>> {
     let mut owners = Vec::new();
     for instance in 0..=OTHER_INSTANCES {
         let mut sdk = timeout(
@@ -139,7 +145,7 @@ mod tests {
                 service_info: ServiceInfo {
                     hosts: vec![Instance {
                         ip: ip(instance).to_string().into(),
-                        metadata: [(CHANGE.into(), change.to_string().into())].into(),
+                        metadata: [(CHANGE_METADATA_KEY.into(), change.to_string().into())].into(),
                         ..Default::default()
                     }],
                     ..Default::default()
@@ -148,7 +154,7 @@ mod tests {
             };
             Payload::decode(proto::nacos::payload(&push)).expect("a payload")
         };
-        assert_eq!(change_in(&push(0, 2)), Some(2));
-        assert_eq!(change_in(&push(1, 2)), None, "another instance");
+        assert_eq!(pushed_change_number(&push(0, 2)), Some(2));
+        assert_eq!(pushed_change_number(&push(1, 2)), None, "another instance");
     }
 }

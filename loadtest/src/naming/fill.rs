@@ -42,7 +42,7 @@ const READERS: usize = 16;
 const HTTP_CONNECTIONS: usize = 64;
 
 /// Delay between the last registration and the measurement of the idle server.
-const SETTLE: Duration = Duration::from_secs(10);
+const SETTLE_DELAY: Duration = Duration::from_secs(10);
 
 /// Protocol by which instances are registered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize)]
@@ -89,7 +89,7 @@ impl FillPlan {
     }
 
     /// Connection that registers an instance. Instances of the same service always have different connections.
-    fn owner(&self, instance: u32) -> usize {
+    fn owning_connection(&self, instance: u32) -> usize {
         let (service, host) = (instance % self.services.max(1), instance / self.services.max(1));
         let per_service = self.instances.div_ceil(self.services.max(1));
         (service as usize * per_service as usize + host as usize) % self.connections.max(1)
@@ -102,7 +102,7 @@ fn service_name(service: u32) -> String {
 
 /// Results of a fill run.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct FillFigures {
+pub struct FillResults {
     /// Name of the server.
     pub name: String,
     /// Registration protocol: `http` or `grpc`.
@@ -140,12 +140,12 @@ pub struct FillFigures {
     /// Number of instances that were missing in the list of a node.
     pub missing: u64,
     /// Results of the restart of the last node.
-    pub load: Option<RestartFigures>,
+    pub load: Option<RestartResults>,
 }
 
 /// Results for a node that was killed and restarted.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct RestartFigures {
+pub struct RestartResults {
     /// Time from its start until it listed all instances, in seconds. It includes the time to request the lists.
     pub seconds: f64,
     /// Time until it first returned a list with status 200.
@@ -156,7 +156,7 @@ pub struct RestartFigures {
     pub peer_bytes: Option<u64>,
 }
 
-impl fmt::Display for FillFigures {
+impl fmt::Display for FillResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -206,7 +206,7 @@ impl fmt::Display for FillFigures {
 }
 
 /// Connections that keep the instances registered. Dropping them removes the instances.
-enum Owners {
+enum InstanceConnections {
     Beats(HeartbeatClients),
     Connections { _held: Vec<Sdk> },
 }
@@ -215,9 +215,9 @@ enum Owners {
 pub struct FilledServer {
     plan: FillPlan,
     http: Vec<SocketAddr>,
-    owners: Owners,
+    owners: InstanceConnections,
     /// Results so far.
-    pub figures: FillFigures,
+    pub figures: FillResults,
 }
 
 impl fmt::Debug for FilledServer {
@@ -235,29 +235,29 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     );
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
-    let mut figures = FillFigures {
+    let mut figures = FillResults {
         name: plan.name.clone(),
         over: format!("{:?}", plan.over).to_lowercase(),
         instances: plan.instances,
         services: plan.services,
         nodes: http.len(),
-        ..FillFigures::default()
+        ..FillResults::default()
     };
-    let empty = measure_idle(&plan, plan.rest.min(SETTLE)).await?;
+    let empty = measure_idle(&plan, plan.rest.min(SETTLE_DELAY)).await?;
     let before = procfs::usage(&plan.pids)?;
-    let begun = Instant::now();
+    let started = Instant::now();
     let owners = register_instances(&plan, &http).await?;
-    figures.fill_seconds = begun.elapsed().as_secs_f64();
+    figures.fill_seconds = started.elapsed().as_secs_f64();
     let filled = procfs::usage(&plan.pids)?.since(before);
     figures.fill_cpu_us = filled.cpu.as_secs_f64() * 1e6 / f64::from(plan.instances.max(1));
 
-    let begun = Instant::now();
+    let started = Instant::now();
     for address in &http {
-        let swept = wait_until_complete(&plan, *address, begun + PROPAGATION_TIMEOUT).await?;
+        let swept = wait_until_complete(&plan, *address, started + PROPAGATION_TIMEOUT).await?;
         figures.missing += swept.missing;
     }
-    figures.spread_seconds = begun.elapsed().as_secs_f64();
-    sleep(SETTLE).await;
+    figures.spread_seconds = started.elapsed().as_secs_f64();
+    sleep(SETTLE_DELAY).await;
     let beats = owners.heartbeat_count();
     let rest = measure_idle(&plan, plan.rest).await?;
     #[expect(clippy::cast_precision_loss, reason = "counts stay far below 2^52")]
@@ -291,27 +291,27 @@ impl FilledServer {
         restart: impl FnOnce() -> anyhow::Result<Vec<u32>>,
     ) -> anyhow::Result<()> {
         let last = *self.http.last().context("no node")?;
-        let before = Traffic::between(&self.plan.pids);
-        let begun = Instant::now();
+        let before = Traffic::measure_between_processes(&self.plan.pids);
+        let started = Instant::now();
         self.plan.pids = restart()?;
-        let swept = wait_until_complete(&self.plan, last, begun + RELOAD_TIMEOUT).await?;
-        let traffic = Traffic::between(&self.plan.pids).zip(before);
+        let swept = wait_until_complete(&self.plan, last, started + RELOAD_TIMEOUT).await?;
+        let traffic = Traffic::measure_between_processes(&self.plan.pids).zip(before);
         self.figures.missing += swept.missing;
-        self.figures.load = Some(RestartFigures {
-            seconds: begun.elapsed().as_secs_f64(),
-            first_answer_seconds: swept.first_answer.map_or(0.0, |at| (at - begun).as_secs_f64()),
+        self.figures.load = Some(RestartResults {
+            seconds: started.elapsed().as_secs_f64(),
+            first_answer_seconds: swept.first_answer.map_or(0.0, |at| (at - started).as_secs_f64()),
             partial: (swept.partial, swept.empty),
-            peer_bytes: traffic.map(|(now, before)| now.since(&before)),
+            peer_bytes: traffic.map(|(now, before)| now.bytes_since(&before)),
         });
         Ok(())
     }
 
     /// Returns the results, including those of the heartbeats.
     #[must_use]
-    pub fn finish(mut self) -> FillFigures {
-        if let Owners::Beats(keepers) = &self.owners {
+    pub fn finish(mut self) -> FillResults {
+        if let InstanceConnections::Beats(keepers) = &self.owners {
             let found = keepers.stats();
-            self.figures.beat_us = Some(Latency::of(&found.latencies()));
+            self.figures.beat_us = Some(Latency::from_histogram(&found.latencies()));
             self.figures.trouble = (
                 found.unknown.load(std::sync::atomic::Ordering::Relaxed),
                 found.failed.load(std::sync::atomic::Ordering::Relaxed),
@@ -321,7 +321,7 @@ impl FilledServer {
     }
 }
 
-impl Owners {
+impl InstanceConnections {
     fn heartbeat_count(&self) -> u64 {
         match self {
             Self::Beats(keepers) => keepers.stats().beats.load(std::sync::atomic::Ordering::Relaxed),
@@ -330,7 +330,7 @@ impl Owners {
     }
 }
 
-async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<Owners> {
+async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<InstanceConnections> {
     let for_clients = if http.len() > 1 {
         &http[..http.len() - 1]
     } else {
@@ -343,7 +343,7 @@ async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Res
             let mut keepers =
                 HeartbeatClients::start(for_clients, HTTP_CONNECTIONS, plan.instances, service_of);
             keepers.wait_until_registered(FILL_TIMEOUT).await?;
-            Ok(Owners::Beats(keepers))
+            Ok(InstanceConnections::Beats(keepers))
         }
         RegistrationProtocol::Grpc => {
             let connections = open_many(plan.connections, for_clients, &|_| ignore_pushes()).await?;
@@ -351,7 +351,9 @@ async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Res
             for (number, mut sdk) in connections.into_iter().enumerate() {
                 let plan = plan.clone();
                 registering.spawn(async move {
-                    for instance in (0..plan.instances).filter(|instance| plan.owner(*instance) == number) {
+                    for instance in
+                        (0..plan.instances).filter(|instance| plan.owning_connection(*instance) == number)
+                    {
                         register(&mut sdk, &plan.service(instance), instance, &[]).await?;
                     }
                     anyhow::Ok(sdk)
@@ -361,7 +363,7 @@ async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Res
             while let Some(sdk) = registering.join_next().await {
                 held.push(sdk??);
             }
-            Ok(Owners::Connections { _held: held })
+            Ok(InstanceConnections::Connections { _held: held })
         }
     }
 }
@@ -373,19 +375,22 @@ struct IdleUsage {
 }
 
 async fn measure_idle(plan: &FillPlan, duration: Duration) -> anyhow::Result<IdleUsage> {
-    let (before, traffic) = (procfs::usage(&plan.pids)?, Traffic::between(&plan.pids));
-    let begun = Instant::now();
+    let (before, traffic) = (
+        procfs::usage(&plan.pids)?,
+        Traffic::measure_between_processes(&plan.pids),
+    );
+    let started = Instant::now();
     sleep(duration).await;
-    let seconds = begun.elapsed().as_secs_f64().max(1e-3);
-    let now = Traffic::between(&plan.pids);
+    let seconds = started.elapsed().as_secs_f64().max(1e-3);
+    let now = Traffic::measure_between_processes(&plan.pids);
     let cpu = procfs::usage(&plan.pids)?.since(before).cpu.as_secs_f64();
     #[expect(clippy::cast_precision_loss, reason = "bytes and nodes stay far below 2^52")]
-    let said = now
+    let output = now
         .zip(traffic)
-        .map(|(now, before)| now.since(&before) as f64 / seconds / plan.pids.len().max(1) as f64);
+        .map(|(now, before)| now.bytes_since(&before) as f64 / seconds / plan.pids.len().max(1) as f64);
     Ok(IdleUsage {
         cpu_percent: cpu / seconds * 100.0,
-        peer_bytes_per_second: said,
+        peer_bytes_per_second: output,
     })
 }
 
@@ -444,7 +449,10 @@ async fn query_instance_count(
     address: SocketAddr,
     request: &[u8],
 ) -> Option<usize> {
-    if connection.as_ref().is_none_or(|connection| !connection.usable()) {
+    if connection
+        .as_ref()
+        .is_none_or(|connection| !connection.is_usable())
+    {
         *connection = Some(
             timeout(REQUEST_TIMEOUT, Connection::open(address))
                 .await
@@ -483,7 +491,7 @@ mod tests {
             };
             let mut pairs = BTreeSet::new();
             for instance in 0..instances {
-                assert!(pairs.insert((plan.service(instance), plan.owner(instance))));
+                assert!(pairs.insert((plan.service(instance), plan.owning_connection(instance))));
             }
             let sum: usize = (0..services).map(|service| plan.instance_count(service)).sum();
             assert_eq!(sum, instances as usize);

@@ -26,7 +26,7 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Pause after a failed request.
-const FAILED_PAUSE: Duration = Duration::from_millis(50);
+const FAILURE_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Results of all connections.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ impl HeartbeatStats {
             .clone()
     }
 
-    fn fail(&self, words: String) {
+    fn record_failure(&self, words: String) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         let mut first = self.first_failure.lock().unwrap_or_else(PoisonError::into_inner);
         first.get_or_insert(words);
@@ -139,15 +139,15 @@ impl HeartbeatClients {
     }
 
     /// Waits until each instance was acknowledged once.
-    pub async fn wait_until_registered(&mut self, patience: Duration) -> anyhow::Result<()> {
-        let deadline = Instant::now() + patience;
+    pub async fn wait_until_registered(&mut self, timeout: Duration) -> anyhow::Result<()> {
+        let deadline = Instant::now() + timeout;
         while self.found.registered.load(Ordering::Relaxed) < self.instances {
             anyhow::ensure!(
                 Instant::now() < deadline && !self.tasks.is_empty(),
                 "{} of {} instances were registered within {} s: {}",
                 self.found.registered.load(Ordering::Relaxed),
                 self.instances,
-                patience.as_secs(),
+                timeout.as_secs(),
                 self.found.first_failure().unwrap_or_default()
             );
             sleep(Duration::from_millis(5)).await;
@@ -186,7 +186,7 @@ impl HeartbeatClient {
                 self.found.registered.fetch_add(1, Ordering::Relaxed);
                 // First heartbeats are spread over one interval, as if the clients had started one by one. The queue
                 // remains nearly sorted, and no heartbeat is late by more than one interval.
-                let first = self.dice.between(0, HEARTBEAT_INTERVAL.as_millis() as u64);
+                let first = self.dice.next_in_range(0, HEARTBEAT_INTERVAL.as_millis() as u64);
                 self.due
                     .push_back((Instant::now() + Duration::from_millis(first), instance));
             }
@@ -206,12 +206,12 @@ impl HeartbeatClient {
         };
         let authority = self.address().to_string();
         registration.heartbeat(&mut self.request, &authority);
-        let begun = Instant::now();
+        let started = Instant::now();
         match self.exchange().await.map(|body| (heartbeat_code(&body), body)) {
             Ok((Some(10200), _)) => {
                 self.found.beats.fetch_add(1, Ordering::Relaxed);
-                record(&mut self.found.latencies(), begun.elapsed());
-                self.due.push_back((begun + HEARTBEAT_INTERVAL, instance));
+                record(&mut self.found.latencies(), started.elapsed());
+                self.due.push_back((started + HEARTBEAT_INTERVAL, instance));
             }
             Ok((Some(20404), _)) => {
                 self.found.unknown.fetch_add(1, Ordering::Relaxed);
@@ -234,17 +234,18 @@ impl HeartbeatClient {
             Ok(body) => String::from_utf8_lossy(&body).into_owned(),
             Err(error) => format!("{error:#}"),
         };
-        self.found.fail(format!("{what} at {}: {words}", self.address()));
+        self.found
+            .record_failure(format!("{what} at {}: {words}", self.address()));
         self.connection = None;
         self.at += 1;
-        sleep(FAILED_PAUSE).await;
+        sleep(FAILURE_BACKOFF).await;
     }
 
     /// Sends the request, and returns the response body. Fails unless the status is 200.
     async fn exchange(&mut self) -> anyhow::Result<Vec<u8>> {
         let address = self.address();
         let mut connection = match self.connection.take() {
-            Some(connection) if connection.usable() => connection,
+            Some(connection) if connection.is_usable() => connection,
             _ => timeout(REQUEST_TIMEOUT, Connection::open(address)).await??,
         };
         let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&self.request))

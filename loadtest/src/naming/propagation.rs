@@ -18,9 +18,9 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
-use super::{InstanceList, Registration, instance_of, list_request};
+use super::{InstanceList, Registration, instance_number, list_request};
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, wait_until_open};
+use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, wait_until_open};
 use crate::http::Connection;
 use crate::run::resolve;
 use crate::stored::join_all;
@@ -29,10 +29,10 @@ use crate::stored::join_all;
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause between two queries to a node.
-const POLL: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Pause between two registrations.
-const PAUSE: Duration = Duration::from_millis(20);
+const REGISTRATION_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Maximum number of pushes that wait to be evaluated. Additional ones are dropped, and their registrations are then
 /// reported as missing.
@@ -51,7 +51,7 @@ pub struct PropagationPlan {
 
 /// Results. Pairs have the values for HTTP and gRPC.
 #[derive(Debug, Clone, Serialize)]
-pub struct PropagationFigures {
+pub struct PropagationResults {
     /// Name of the server.
     pub name: String,
     /// Number of registrations.
@@ -66,12 +66,12 @@ pub struct PropagationFigures {
     pub missing: (u64, u64),
 }
 
-impl fmt::Display for PropagationFigures {
+impl fmt::Display for PropagationResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:<24} spread {} registrations", self.name, self.registrations)?;
         let kinds = ["HTTP", "gRPC"].iter().enumerate();
         for (place, kind) in kinds {
-            let (acknowledged, listed, told) = (
+            let (acknowledged, listed, reported) = (
                 self.acknowledged_us[place],
                 self.listed_us[place],
                 self.told_us[place],
@@ -85,14 +85,14 @@ impl fmt::Display for PropagationFigures {
                 listed.p50,
                 listed.p99,
                 listed.max,
-                told.p50,
-                told.p99,
-                told.max
+                reported.p50,
+                reported.p99,
+                reported.max
             )?;
         }
-        let (listed, told) = self.missing;
-        if listed + told > 0 {
-            write!(f, "\n  MISSING: not listed {listed}, not notified {told}")?;
+        let (listed, reported) = self.missing;
+        if listed + reported > 0 {
+            write!(f, "\n  MISSING: not listed {listed}, not notified {reported}")?;
         }
         Ok(())
     }
@@ -111,7 +111,7 @@ struct Node {
 impl Node {
     async fn open(address: SocketAddr) -> anyhow::Result<Self> {
         let (sender, told) = mpsc::channel(PUSHES_MAX);
-        let on_push: OnPush = Arc::new(move |push: &Payload| {
+        let on_push: PushHandler = Arc::new(move |push: &Payload| {
             let at = Instant::now();
             if push.type_name() != NotifySubscriberRequest::TYPE {
                 return;
@@ -120,7 +120,7 @@ impl Node {
                 return;
             };
             for host in &notify.service_info.hosts {
-                if let Some(instance) = instance_of(&host.ip) {
+                if let Some(instance) = instance_number(&host.ip) {
                     // If the queue is full, the result reports the registration as missing.
                     let _ = sender.try_send((at, instance));
                 }
@@ -147,7 +147,7 @@ impl Node {
             if answer.status == 200 && InstanceList::read(answer.body)?.instances().contains(&instance) {
                 return Ok(Some(Instant::now()));
             }
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(None)
     }
@@ -157,7 +157,7 @@ impl Node {
         let found = async {
             loop {
                 match self.told.recv().await {
-                    Some((at, told)) if told == instance => return Some(at),
+                    Some((at, reported)) if reported == instance => return Some(at),
                     Some(_) => {}
                     None => return None,
                 }
@@ -168,7 +168,7 @@ impl Node {
 }
 
 /// Performs the measurement.
-pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationFigures> {
+pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
     let addresses = resolve(&plan.addresses)?;
     anyhow::ensure!(
         addresses.len() > 1,
@@ -183,7 +183,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationFigures> {
         nodes.push(node);
     }
     let new = || [histogram(), histogram()];
-    let (mut acknowledged, mut listed, mut told) = (new(), new(), new());
+    let (mut acknowledged, mut listed, mut reported) = (new(), new(), new());
     let mut missing = (0, 0);
     for instance in 0..plan.registrations {
         let service = format!("load.spread.{}.{instance}", std::process::id());
@@ -197,16 +197,16 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationFigures> {
         let seen = measure_visibility(&mut nodes, writer, over_grpc == 1, &service, instance).await?;
         record(&mut acknowledged[over_grpc], seen.acknowledged);
         missing.0 += record_delays(&mut listed[over_grpc], &seen.listed);
-        missing.1 += record_delays(&mut told[over_grpc], &seen.told);
-        sleep(PAUSE).await;
+        missing.1 += record_delays(&mut reported[over_grpc], &seen.told);
+        sleep(REGISTRATION_INTERVAL).await;
     }
-    let figures = |histograms: [Histogram<u64>; 2]| histograms.map(|one| Latency::of(&one));
-    Ok(PropagationFigures {
+    let figures = |histograms: [Histogram<u64>; 2]| histograms.map(|one| Latency::from_histogram(&one));
+    Ok(PropagationResults {
         name: plan.name.clone(),
         registrations: plan.registrations,
         acknowledged_us: figures(acknowledged),
         listed_us: figures(listed),
-        told_us: figures(told),
+        told_us: figures(reported),
         missing,
     })
 }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::InstanceList;
 use super::fanout::{register, subscribe};
 use crate::figures::{Latency, histogram, record};
-use crate::grpc::{OnPush, Sdk, grpc_address, ignore_pushes, wait_until_open};
+use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, wait_until_open};
 use crate::procfs;
 use crate::run::resolve;
 use crate::sessions::open_many;
@@ -29,17 +29,17 @@ use crate::sessions::open_many;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum time after the last restart until a subscriber has the complete list. After that it counts as missing.
-const SETTLE: Duration = Duration::from_secs(30);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Interval at which the lists of the subscribers are checked.
-const POLL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Time without pushes before the first restart. Then the pushes caused by registrations and subscriptions have
 /// ended.
-const QUIET: Duration = Duration::from_secs(3);
+const QUIET_PERIOD: Duration = Duration::from_secs(3);
 
 /// Number of restarts at the same time.
-const RESTARTING_MAX: usize = 64;
+const CONCURRENT_RESTARTS_MAX: usize = 64;
 
 /// Parameters of the measurement.
 #[derive(Debug, Clone)]
@@ -60,7 +60,7 @@ pub struct StormPlan {
 
 /// Results of a rolling restart.
 #[derive(Debug, Clone, Serialize)]
-pub struct StormFigures {
+pub struct RollingRestartResults {
     /// Name of the server.
     pub name: String,
     /// Number of subscribers.
@@ -89,7 +89,7 @@ pub struct StormFigures {
     pub server_rss_peak_mib: Option<f64>,
 }
 
-impl fmt::Display for StormFigures {
+impl fmt::Display for RollingRestartResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let per_client = |amount: u64| amount / self.clients.max(1) as u64;
         write!(
@@ -160,7 +160,7 @@ impl PushTracker {
         self.bytes.fetch_add(json.len() as u64, Ordering::Relaxed);
         // Only the pushes of one client are parsed. Parsing those of all would cost more than the load itself.
         if client == 0 {
-            let hosts = hosts_in(push, 0);
+            let hosts = count_pushed_instances(push, 0);
             self.fewest.fetch_min(hosts, Ordering::Relaxed);
             if hosts == 0 {
                 self.empty.fetch_add(1, Ordering::Relaxed);
@@ -173,17 +173,21 @@ impl PushTracker {
 
     /// Time of the client's newest push, number of instances in it, and how many of them are new. New instances have
     /// numbers from `old` on.
-    fn newest(&self, client: usize, old: u32) -> Option<(u64, u64, u64)> {
+    fn newest_push(&self, client: usize, old: u32) -> Option<(u64, u64, u64)> {
         let newest = self.newest.get(client)?;
         let taken = newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let (at_us, push) = taken?;
-        Some((at_us, hosts_in(&push, 0), hosts_in(&push, old)))
+        Some((
+            at_us,
+            count_pushed_instances(&push, 0),
+            count_pushed_instances(&push, old),
+        ))
     }
 
     /// Time of the client's newest push if it is complete: as many new instances as there were old ones, and no old
     /// one.
-    fn completed_at(&self, client: usize, old: u32) -> Option<u64> {
-        let (at_us, hosts, new) = self.newest(client, old)?;
+    fn completion_time_us(&self, client: usize, old: u32) -> Option<u64> {
+        let (at_us, hosts, new) = self.newest_push(client, old)?;
         (new == u64::from(old) && hosts == new).then_some(at_us)
     }
 
@@ -196,16 +200,16 @@ impl PushTracker {
 }
 
 /// Number of instances in a push whose number is at least `from`.
-fn hosts_in(push: &Payload, from: u32) -> u64 {
+fn count_pushed_instances(push: &Payload, from: u32) -> u64 {
     let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() else {
         return 0;
     };
-    let instances = InstanceList::of(notify.service_info).instances();
+    let instances = InstanceList::from_service_info(notify.service_info).instances();
     instances.iter().filter(|instance| **instance >= from).count() as u64
 }
 
 /// Performs the measurement.
-pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
+pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;
     let service = format!("load.storm.{}", std::process::id());
@@ -217,7 +221,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
         register(&mut sdk, &service, instance, &[]).await?;
         owners.push_back((instance, sdk));
     }
-    let on_push = |client: usize| -> OnPush {
+    let on_push = |client: usize| -> PushHandler {
         let board = Arc::clone(&board);
         Arc::new(move |push: &Payload| board.record_push(client, push))
     };
@@ -225,20 +229,20 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
     for client in &mut clients {
         subscribe(client, &service).await?;
     }
-    wait_for_quiet(&board).await;
+    wait_until_pushes_stop(&board).await;
 
     board.reset();
     let before = procfs::usage(&plan.pids)?;
-    let begun = Instant::now();
+    let started = Instant::now();
     let restarted = restart_all(plan, &http, &service, owners).await?;
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let last_us = board.now_us();
     let mut settled = histogram();
     let mut waiting: Vec<usize> = (0..plan.clients).collect();
-    let deadline = Instant::now() + SETTLE;
+    let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
     while !waiting.is_empty() && Instant::now() < deadline {
-        sleep(POLL).await;
-        waiting.retain(|client| match board.completed_at(*client, plan.instances) {
+        sleep(POLL_INTERVAL).await;
+        waiting.retain(|client| match board.completion_time_us(*client, plan.instances) {
             None => true,
             Some(at_us) => {
                 record(&mut settled, Duration::from_micros(at_us.saturating_sub(last_us)));
@@ -247,13 +251,17 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
         });
     }
     let usage = procfs::usage(&plan.pids)?;
-    let restarted_in = |client| board.newest(client, plan.instances).map_or(0, |(_, _, new)| new);
+    let restarted_in = |client| {
+        board
+            .newest_push(client, plan.instances)
+            .map_or(0, |(_, _, new)| new)
+    };
     let fewest_restarted = (0..plan.clients).map(restarted_in).min().unwrap_or(0);
     drop(restarted);
     let known = !plan.pids.is_empty();
     #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
     let peak_mib = usage.rss_peak_bytes as f64 / f64::from(1 << 20);
-    Ok(StormFigures {
+    Ok(RollingRestartResults {
         name: plan.name.clone(),
         clients: plan.clients,
         instances: plan.instances,
@@ -262,7 +270,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
         pushed_bytes: board.bytes.load(Ordering::Relaxed),
         empty: board.empty.load(Ordering::Relaxed),
         fewest: board.fewest.load(Ordering::Relaxed),
-        settled_us: Latency::of(&settled),
+        settled_us: Latency::from_histogram(&settled),
         missing: waiting.len() as u64,
         fewest_restarted,
         server_cpu_seconds: known.then_some(usage.since(before).cpu.as_secs_f64()),
@@ -271,16 +279,16 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<StormFigures> {
 }
 
 /// Waits until no push has arrived for some time.
-async fn wait_for_quiet(board: &PushTracker) {
+async fn wait_until_pushes_stop(board: &PushTracker) {
     let mut seen = u64::MAX;
-    let patience = Instant::now() + SETTLE;
-    while Instant::now() < patience {
+    let timeout = Instant::now() + CONVERGENCE_TIMEOUT;
+    while Instant::now() < timeout {
         let now = board.pushes.load(Ordering::Relaxed);
         if now == seen {
             return;
         }
         seen = now;
-        sleep(QUIET).await;
+        sleep(QUIET_PERIOD).await;
     }
 }
 
@@ -291,13 +299,13 @@ async fn restart_all(
     service: &str,
     mut owners: VecDeque<(u32, Sdk)>,
 ) -> anyhow::Result<Vec<Sdk>> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let gap = plan.duration / plan.instances.max(1);
     let mut restarting = JoinSet::new();
     let mut restarted = Vec::new();
     while let Some((instance, old)) = owners.pop_front() {
-        sleep_until(begun + gap * instance).await;
-        while restarting.len() >= RESTARTING_MAX {
+        sleep_until(started + gap * instance).await;
+        while restarting.len() >= CONCURRENT_RESTARTS_MAX {
             let one: anyhow::Result<Sdk> = restarting
                 .join_next()
                 .await
@@ -349,14 +357,14 @@ mod tests {
     #[test]
     fn complete_list_has_all_new_and_no_old_instances() {
         let board = PushTracker::new(2);
-        assert_eq!(board.completed_at(0, 2), None);
+        assert_eq!(board.completion_time_us(0, 2), None);
         for wrong in [&[0, 3][..], &[1, 2, 3], &[2]] {
             board.record_push(0, &push(wrong));
-            assert_eq!(board.completed_at(0, 2), None, "{wrong:?}");
+            assert_eq!(board.completion_time_us(0, 2), None, "{wrong:?}");
         }
         board.record_push(0, &push(&[2, 3]));
-        assert!(board.completed_at(0, 2).is_some());
-        assert_eq!(board.completed_at(1, 2), None);
+        assert!(board.completion_time_us(0, 2).is_some());
+        assert_eq!(board.completion_time_us(1, 2), None);
         board.record_push(0, &push(&[]));
         let counts = [&board.pushes, &board.empty, &board.fewest].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(counts, [5, 1, 0]);

@@ -16,13 +16,14 @@ use crate::figures::Errors;
 use crate::grpc::{ClientOptions, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
 use crate::http::Connection;
 use crate::run::{
-    CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, classify_call_error, expect,
+    CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
+    classify_call_error,
 };
 use crate::stored::join_all;
-use crate::work::{Check, Workload};
+use crate::work::{VerificationLevel, Workload};
 
 /// Number of instances in a service that is listed.
-pub(crate) const HOSTS: u32 = 10;
+pub(crate) const INSTANCES_PER_SERVICE: u32 = 10;
 
 /// Number of concurrent requests outside the measured part.
 const SETUP_CONCURRENCY: usize = 32;
@@ -47,7 +48,7 @@ pub(crate) struct Layout {
 impl Layout {
     pub(crate) fn new(plan: &Plan) -> Self {
         let connections = u32::try_from(plan.connections.max(1)).unwrap_or(u32::MAX);
-        let groups = connections.div_ceil(HOSTS);
+        let groups = connections.div_ceil(INSTANCES_PER_SERVICE);
         Self {
             prefix: format!("load.{}.{:x}", plan.work.name(), plan.seed),
             side_by_side: connections.div_ceil(groups),
@@ -61,20 +62,20 @@ impl Layout {
 
     /// Returns the service and number of the `turn`-th new instance of a connection. Each is in a different service,
     /// since a gRPC connection can have only one instance per service.
-    fn fresh(&self, connection: u32, turn: u32) -> (u32, u32) {
+    fn new_instance(&self, connection: u32, turn: u32) -> (u32, u32) {
         let service = turn.wrapping_mul(self.groups) + connection % self.groups;
         let instance = service.wrapping_mul(self.side_by_side) + connection / self.groups;
         (service, instance)
     }
 
     /// Numbers of the instances in a service that was filled before the run.
-    fn filled(service: u32) -> Range<u32> {
-        service * HOSTS..(service + 1) * HOSTS
+    fn prefilled_instances(service: u32) -> Range<u32> {
+        service * INSTANCES_PER_SERVICE..(service + 1) * INSTANCES_PER_SERVICE
     }
 
     /// Number of services that are filled before the run, with `keys` instances in total.
     fn services(plan: &Plan) -> u32 {
-        plan.keys.div_ceil(HOSTS).max(1)
+        plan.keys.div_ceil(INSTANCES_PER_SERVICE).max(1)
     }
 }
 
@@ -83,7 +84,7 @@ impl Layout {
 pub(crate) struct NamingClientState {
     layout: Layout,
     work: Workload,
-    check: Check,
+    check: VerificationLevel,
     number: u32,
     connections: u32,
     services: u32,
@@ -112,18 +113,18 @@ impl NamingClientState {
     }
 
     /// Sends one request over HTTP. `turn` counts the requests, `roll` is a random number.
-    pub(crate) async fn over_http(
+    pub(crate) async fn send_http_request(
         &mut self,
         connection: &mut Connection,
         turn: u32,
         roll: u32,
     ) -> Result<(), OperationError> {
         let (service, instance) = match self.work {
-            Workload::Register => self.layout.fresh(self.number, turn),
+            Workload::Register => self.layout.new_instance(self.number, turn),
             Workload::Beat => {
-                let all = self.services * HOSTS;
+                let all = self.services * INSTANCES_PER_SERVICE;
                 let instance = turn.wrapping_mul(self.connections).wrapping_add(self.number) % all;
-                (instance / HOSTS, instance)
+                (instance / INSTANCES_PER_SERVICE, instance)
             }
             _ => (roll % self.services, 0),
         };
@@ -142,9 +143,9 @@ impl NamingClientState {
         let right = match self.work {
             Workload::Register => answer.body == b"ok",
             Workload::Beat => heartbeat_code(answer.body) == Some(10200),
-            _ => is_listed(&mut self.seen, self.check, service, answer.body),
+            _ => is_correct_list_response(&mut self.seen, self.check, service, answer.body),
         };
-        expect(answer.status, answer.body, right)?;
+        check_response(answer.status, answer.body, right)?;
         if self.work == Workload::Register {
             self.registered.push((Instant::now(), turn));
         }
@@ -152,14 +153,14 @@ impl NamingClientState {
     }
 
     /// Sends one request over gRPC.
-    pub(crate) async fn over_grpc(
+    pub(crate) async fn send_grpc_request(
         &mut self,
         sdk: &mut Sdk,
         turn: u32,
         roll: u32,
     ) -> Result<(), OperationError> {
         if self.work == Workload::GrpcRegister {
-            let (service, instance) = self.layout.fresh(self.number, turn);
+            let (service, instance) = self.layout.new_instance(self.number, turn);
             let name = self.layout.service(service);
             register_over_grpc(sdk, &name, instance).await?;
             self.registered.push((Instant::now(), turn));
@@ -183,7 +184,7 @@ impl NamingClientState {
 
     fn read_query(&mut self, service: u32, answer: &Payload) -> Result<(), OperationError> {
         let found: QueryServiceResponse<'_> = parse_success(answer).map_err(classify_call_error)?;
-        let listed = found.service_info.map(InstanceList::of);
+        let listed = found.service_info.map(InstanceList::from_service_info);
         if listed.is_some_and(|listed| is_expected_list(self.check, service, &listed)) {
             self.seen.insert(service, answer.json().to_vec());
             return Ok(());
@@ -193,9 +194,9 @@ impl NamingClientState {
     }
 
     /// Service, number and time of every acknowledged registration.
-    pub(crate) fn registered(&self) -> impl Iterator<Item = (Instant, u32, u32)> + '_ {
+    pub(crate) fn acknowledged_registrations(&self) -> impl Iterator<Item = (Instant, u32, u32)> + '_ {
         self.registered.iter().map(|(at, turn)| {
-            let (service, instance) = self.layout.fresh(self.number, *turn);
+            let (service, instance) = self.layout.new_instance(self.number, *turn);
             (*at, service, instance)
         })
     }
@@ -214,7 +215,12 @@ async fn register_over_grpc(sdk: &mut Sdk, service: &str, instance: u32) -> Resu
 
 /// Returns true if the response has the instances of this service. If the same bytes were correct before, they are not
 /// parsed again.
-fn is_listed(seen: &mut HashMap<u32, Vec<u8>>, check: Check, service: u32, body: &[u8]) -> bool {
+fn is_correct_list_response(
+    seen: &mut HashMap<u32, Vec<u8>>,
+    check: VerificationLevel,
+    service: u32,
+    body: &[u8],
+) -> bool {
     if seen.get(&service).is_some_and(|seen| seen == body) {
         return true;
     }
@@ -225,29 +231,32 @@ fn is_listed(seen: &mut HashMap<u32, Vec<u8>>, check: Check, service: u32, body:
     right
 }
 
-fn is_expected_list(check: Check, service: u32, listed: &InstanceList<'_>) -> bool {
+fn is_expected_list(check: VerificationLevel, service: u32, listed: &InstanceList<'_>) -> bool {
     match check {
-        Check::Content => listed.instances().into_iter().eq(Layout::filled(service)),
-        Check::Length => listed.hosts.len() == HOSTS as usize,
+        VerificationLevel::Content => listed
+            .instances()
+            .into_iter()
+            .eq(Layout::prefilled_instances(service)),
+        VerificationLevel::Length => listed.hosts.len() == INSTANCES_PER_SERVICE as usize,
     }
 }
 
 /// Connections that own the instances that a run queries. Dropping them removes the instances.
 #[derive(Debug, Default)]
-pub(crate) struct Prepared {
+pub(crate) struct PrefilledInstances {
     _owners: Vec<Sdk>,
 }
 
 /// Registers the instances for the heartbeats or list queries of the run, and waits until every address has them.
-pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Result<Prepared> {
+pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Result<PrefilledInstances> {
     let layout = Layout::new(plan);
-    if plan.check == Check::Length || plan.work.is_register() {
-        return Ok(Prepared::default());
+    if plan.check == VerificationLevel::Length || plan.work.is_register() {
+        return Ok(PrefilledInstances::default());
     }
     let services = Layout::services(plan);
     let mut owners = Vec::new();
     if plan.work == Workload::Beat {
-        for_all_http(
+        send_for_each_instance(
             plan,
             addresses,
             services,
@@ -255,7 +264,7 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
                 let name = layout.service(service);
                 let registration = Registration {
                     service: &name,
-                    instance: service * HOSTS + host,
+                    instance: service * INSTANCES_PER_SERVICE + host,
                     metadata: "",
                 };
                 registration.register(out, authority);
@@ -264,17 +273,17 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
         .await?;
     } else {
         wait_until_open(addresses).await?;
-        for host in 0..HOSTS {
+        for host in 0..INSTANCES_PER_SERVICE {
             let address = grpc_address(addresses[host as usize % addresses.len()]);
             let mut sdk = timeout(
                 REQUEST_TIMEOUT,
-                Sdk::open_as(ClientOptions::NAMING, address, ignore_pushes()),
+                Sdk::open_with_options(ClientOptions::NAMING, address, ignore_pushes()),
             )
             .await
             .context("connection timed out")??;
             for service in 0..services {
                 let name = layout.service(service);
-                let registered = register_over_grpc(&mut sdk, &name, service * HOSTS + host);
+                let registered = register_over_grpc(&mut sdk, &name, service * INSTANCES_PER_SERVICE + host);
                 let registered = timeout(REQUEST_TIMEOUT, registered)
                     .await
                     .context("registration before the run timed out")?;
@@ -284,14 +293,14 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
             owners.push(sdk);
         }
     }
-    let expected = (0..services).map(|service| (service, Layout::filled(service).collect()));
+    let expected = (0..services).map(|service| (service, Layout::prefilled_instances(service).collect()));
     let errors = wait_until_listed(&layout, addresses, expected.collect()).await?;
     anyhow::ensure!(
         errors.total() == 0,
         "instances registered before the run are not listed: {}",
         errors.first.unwrap_or_default()
     );
-    Ok(Prepared { _owners: owners })
+    Ok(PrefilledInstances { _owners: owners })
 }
 
 /// Checks on every address that the acknowledged instances of a run exist.
@@ -300,12 +309,12 @@ pub(crate) async fn verify_registrations(
     addresses: &[SocketAddr],
     parts: impl Iterator<Item = &NamingClientState>,
 ) -> anyhow::Result<Errors> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut expected: HashMap<u32, Vec<u32>> = HashMap::new();
-    for (at, service, instance) in parts.flat_map(NamingClientState::registered) {
+    for (at, service, instance) in parts.flat_map(NamingClientState::acknowledged_registrations) {
         // Over HTTP no heartbeats are sent, so old instances have expired. Over gRPC the connections keep the instances
         // alive.
-        if plan.work == Workload::GrpcRegister || begun.duration_since(at) < VERIFIED_AGE_MAX {
+        if plan.work == Workload::GrpcRegister || started.duration_since(at) < VERIFIED_AGE_MAX {
             expected.entry(service).or_default().push(instance);
         }
     }
@@ -375,12 +384,12 @@ async fn wait_until_listed(
 
 /// Removes the instances that a run registered over HTTP, so that they do not expire during the next run. Those
 /// registered over gRPC are removed when their connections close; this function waits for that.
-pub(crate) async fn clear(
+pub(crate) async fn remove_registered_instances(
     plan: &Plan,
     addresses: &[SocketAddr],
     parts: Vec<NamingClientState>,
 ) -> anyhow::Result<()> {
-    if plan.check == Check::Length {
+    if plan.check == VerificationLevel::Length {
         return Ok(());
     }
     match plan.work {
@@ -389,15 +398,15 @@ pub(crate) async fn clear(
                 let name = layout.service(service);
                 let registration = Registration {
                     service: &name,
-                    instance: service * HOSTS + host,
+                    instance: service * INSTANCES_PER_SERVICE + host,
                     metadata: "",
                 };
                 registration.deregister(out, authority);
             };
-            for_all_http(plan, addresses, Layout::services(plan), deregister).await
+            send_for_each_instance(plan, addresses, Layout::services(plan), deregister).await
         }
         Workload::Register => deregister_all(plan, addresses, &parts).await,
-        Workload::GrpcRegister => wait_until_gone(plan, addresses, &parts).await,
+        Workload::GrpcRegister => wait_until_deregistered(plan, addresses, &parts).await,
         _ => Ok(()),
     }
 }
@@ -412,7 +421,7 @@ async fn deregister_all(
         let address = addresses[number % addresses.len()];
         let mut connection = Connection::open(address).await?;
         let mut request = Vec::new();
-        for (_, service, instance) in part.registered() {
+        for (_, service, instance) in part.acknowledged_registrations() {
             let name = layout.service(service);
             let registration = Registration {
                 service: &name,
@@ -434,14 +443,17 @@ async fn deregister_all(
 }
 
 /// Waits until the last services of a gRPC run are empty. The duration is not evaluated.
-async fn wait_until_gone(
+async fn wait_until_deregistered(
     plan: &Plan,
     addresses: &[SocketAddr],
     parts: &[NamingClientState],
 ) -> anyhow::Result<()> {
     let layout = Layout::new(plan);
     let mut request = Vec::new();
-    for (_, service, _) in parts.iter().filter_map(|part| part.registered().last()) {
+    for (_, service, _) in parts
+        .iter()
+        .filter_map(|part| part.acknowledged_registrations().last())
+    {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         let mut connection = Connection::open(addresses[0]).await?;
         list_request(&mut request, &addresses[0].to_string(), &layout.service(service));
@@ -457,7 +469,7 @@ async fn wait_until_gone(
 }
 
 /// Sends one request for each instance of the filled services. Each must return 200.
-async fn for_all_http(
+async fn send_for_each_instance(
     plan: &Plan,
     addresses: &[SocketAddr],
     services: u32,
@@ -468,8 +480,11 @@ async fn for_all_http(
         let address = addresses[helper % addresses.len()];
         let mut connection = Connection::open(address).await?;
         let mut request = Vec::new();
-        for number in (0..services * HOSTS).skip(helper).step_by(SETUP_CONCURRENCY) {
-            let (service, host) = (number / HOSTS, number % HOSTS);
+        for number in (0..services * INSTANCES_PER_SERVICE)
+            .skip(helper)
+            .step_by(SETUP_CONCURRENCY)
+        {
+            let (service, host) = (number / INSTANCES_PER_SERVICE, number % INSTANCES_PER_SERVICE);
             write(layout, service, host, &mut request, &address.to_string());
             let answer = timeout(REQUEST_TIMEOUT, connection.exchange(&request)).await??;
             anyhow::ensure!(
@@ -500,7 +515,7 @@ mod tests {
             for connection in 0..u32::try_from(connections).expect("small") {
                 let mut services = BTreeSet::new();
                 for turn in 0..50 {
-                    let (service, instance) = layout.fresh(connection, turn);
+                    let (service, instance) = layout.new_instance(connection, turn);
                     assert!(services.insert(service), "{connections} connections");
                     assert!(all.insert(instance), "{connections} connections");
                 }
@@ -511,24 +526,45 @@ mod tests {
     #[test]
     fn list_with_missing_or_foreign_instance_is_wrong() {
         let mut seen = HashMap::new();
-        let right = list_json("s", Layout::filled(3));
+        let right = list_json("s", Layout::prefilled_instances(3));
         for _ in 0..2 {
-            assert!(is_listed(&mut seen, Check::Content, 3, right.as_bytes()));
+            assert!(is_correct_list_response(
+                &mut seen,
+                VerificationLevel::Content,
+                3,
+                right.as_bytes()
+            ));
         }
-        let short = list_json("s", Layout::filled(3).skip(1));
-        assert!(!is_listed(&mut seen, Check::Content, 3, short.as_bytes()));
-        let stranger = list_json("s", Layout::filled(3).skip(1).chain([99]));
-        assert!(!is_listed(&mut seen, Check::Content, 3, stranger.as_bytes()));
-        assert!(is_listed(&mut seen, Check::Length, 3, stranger.as_bytes()));
+        let short = list_json("s", Layout::prefilled_instances(3).skip(1));
+        assert!(!is_correct_list_response(
+            &mut seen,
+            VerificationLevel::Content,
+            3,
+            short.as_bytes()
+        ));
+        let stranger = list_json("s", Layout::prefilled_instances(3).skip(1).chain([99]));
+        assert!(!is_correct_list_response(
+            &mut seen,
+            VerificationLevel::Content,
+            3,
+            stranger.as_bytes()
+        ));
+        assert!(is_correct_list_response(
+            &mut seen,
+            VerificationLevel::Length,
+            3,
+            stranger.as_bytes()
+        ));
     }
 
     /// The minimal server handles every workload, but stores no instances that could be checked.
     #[tokio::test]
-    async fn floor_serves_all_workloads_and_foreign_instances_are_detected() {
-        let scratch = crate::process::Scratch::new(None, "loadtest-naming").expect("scratch");
-        let port = crate::ports::pairs(1).expect("free ports")[0];
-        let folder = scratch.path().to_path_buf();
-        let floor = tokio::spawn(async move { crate::floor::serve(port, &folder, Default::default()).await });
+    async fn baseline_server_serves_all_workloads_and_foreign_instances_are_detected() {
+        let scratch = crate::process::ScratchDir::new(None, "loadtest-naming").expect("scratch");
+        let port = crate::ports::free_port_pairs(1).expect("free ports")[0];
+        let dir = scratch.path().to_path_buf();
+        let floor =
+            tokio::spawn(async move { crate::baseline_server::serve(port, &dir, Default::default()).await });
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let mut connection = loop {
             match Connection::open(address).await {
@@ -543,29 +579,31 @@ mod tests {
             NamingClientState::new(&plan, 3, &address.to_string())
         };
         for work in [Workload::Register, Workload::Beat, Workload::Query] {
-            let mut part = part(work, Check::Length);
+            let mut part = part(work, VerificationLevel::Length);
             for turn in 0..3 {
-                let outcome = part.over_http(&mut connection, turn, turn).await;
+                let outcome = part.send_http_request(&mut connection, turn, turn).await;
                 assert!(outcome.is_ok(), "{work:?}");
             }
             assert_eq!(
-                part.registered().count(),
+                part.acknowledged_registrations().count(),
                 if work == Workload::Register { 3 } else { 0 }
             );
         }
-        let wrong = part(Workload::Query, Check::Content)
-            .over_http(&mut connection, 0, 5)
+        let wrong = part(Workload::Query, VerificationLevel::Content)
+            .send_http_request(&mut connection, 0, 5)
             .await;
         assert!(matches!(wrong, Err(OperationError::Wrong(_))));
         let mut sdk = Sdk::open(grpc_address(address), ignore_pushes())
             .await
             .expect("registers");
         for work in [Workload::GrpcRegister, Workload::GrpcQuery] {
-            let outcome = part(work, Check::Length).over_grpc(&mut sdk, 1, 1).await;
+            let outcome = part(work, VerificationLevel::Length)
+                .send_grpc_request(&mut sdk, 1, 1)
+                .await;
             assert!(outcome.is_ok(), "{work:?}");
         }
-        let wrong = part(Workload::GrpcQuery, Check::Content)
-            .over_grpc(&mut sdk, 1, 5)
+        let wrong = part(Workload::GrpcQuery, VerificationLevel::Content)
+            .send_grpc_request(&mut sdk, 1, 5)
             .await;
         assert!(matches!(wrong, Err(OperationError::Wrong(_))));
     }

@@ -37,7 +37,7 @@ pub trait Response<'a>: Message + Sized {
     fn ok() -> Self;
 
     /// Creates a failure response (`resultCode` 500). Its other fields have their defaults.
-    fn failed(error_code: i32, message: impl Into<Text<'a>>) -> Self;
+    fn failure(error_code: i32, message: impl Into<Text<'a>>) -> Self;
 
     /// Sets the ID of the corresponding request; `None` if the request had no ID.
     #[must_use]
@@ -79,7 +79,7 @@ macro_rules! object {
         }
 
         impl ::serde::Serialize for $name<'_> {
-            fn serialize<S: ::serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            fn serialize<SECOND: ::serde::Serializer>(&self, serializer: SECOND) -> Result<SECOND::Ok, SECOND::Error> {
                 use ::serde::ser::SerializeMap as _;
                 use $crate::nacos::value::WritableField as _;
                 let mut map = serializer.serialize_map(None)?;
@@ -189,7 +189,7 @@ macro_rules! responses {
             fn ok() -> Self {
                 Self { result_code: $crate::nacos::SUCCESS, success: true, ..Self::default() }
             }
-            fn failed(error_code: i32, message: impl Into<$crate::nacos::Text<'a>>) -> Self {
+            fn failure(error_code: i32, message: impl Into<$crate::nacos::Text<'a>>) -> Self {
                 Self {
                     result_code: $crate::nacos::FAILURE,
                     error_code,

@@ -78,7 +78,7 @@ impl Payload {
             bytes: Bytes::new(),
         };
         for_each_field(&bytes, 0..bytes.len(), |number, range| match number {
-            2 => payload.metadata(&bytes, range),
+            2 => payload.decode_metadata(&bytes, range),
             // Field 1 of an `Any`, the URL of its type, is ignored.
             3 => for_each_field(&bytes, range, |number, value| {
                 if number == 2 {
@@ -92,7 +92,7 @@ impl Payload {
         Ok(payload)
     }
 
-    fn metadata(&mut self, bytes: &[u8], range: Range<usize>) -> Result<(), PayloadError> {
+    fn decode_metadata(&mut self, bytes: &[u8], range: Range<usize>) -> Result<(), PayloadError> {
         for_each_field(bytes, range, |number, value| {
             match number {
                 3 => self.type_name = text(bytes, value)?,
@@ -159,7 +159,7 @@ impl Payload {
 
     /// A copy that does not keep the receive buffer alive.
     #[must_use]
-    pub fn detached(&self) -> Payload {
+    pub fn clone_without_buffer(&self) -> Payload {
         Payload {
             bytes: Bytes::copy_from_slice(&self.bytes),
             ..self.clone()
@@ -237,14 +237,14 @@ pub fn frame<M: Message>(message: &M) -> Bytes {
 
 /// Like [`frame`], with another type name. Used for requests for which only the name of the response type is known.
 #[must_use]
-pub fn frame_as<M: Message>(type_name: &str, message: &M) -> Bytes {
-    encode_as(type_name, message, &[], "", true, None)
+pub fn frame_with_type_name<M: Message>(type_name: &str, message: &M) -> Bytes {
+    encode_with_type_name(type_name, message, &[], "", true, None)
 }
 
 /// Like [`frame`], with one more field whose JSON is already rendered, so that contents for many clients are rendered
 /// only once. The message must have at least one field, and none with this name.
 #[must_use]
-pub fn frame_with<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
+pub fn frame_with_rendered_field<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
     let ready = RenderedField {
         name,
         json_bytes: json.len(),
@@ -253,17 +253,17 @@ pub fn frame_with<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
     encode(message, &[], "", true, Some(ready))
 }
 
-/// Like [`frame_with`], but returns three parts to be sent one after another. The second one is `json` itself, not a
+/// Like [`frame_with_rendered_field`], but returns three parts to be sent one after another. The second one is `json` itself, not a
 /// copy. This suits large contents that are sent to many clients.
 #[must_use]
-pub fn frame_around<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes; 3] {
-    let (head, tail) = frame_without(message, name, json.len());
+pub fn frame_parts_with_shared_json<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes; 3] {
+    let (head, tail) = frame_head_and_tail(message, name, json.len());
     [head, json, tail]
 }
 
-/// The first and the last part of [`frame_around`], for JSON of this size.
+/// The first and the last part of [`frame_parts_with_shared_json`], for JSON of this size.
 #[must_use]
-pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
+pub fn frame_head_and_tail<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
     let ready = RenderedField {
         name,
         json_bytes,
@@ -309,13 +309,13 @@ fn encode<M: Message>(
     framed: bool,
     ready: Option<RenderedField<'_>>,
 ) -> Bytes {
-    encode_as(M::TYPE, message, headers, client_ip, framed, ready)
+    encode_with_type_name(M::TYPE, message, headers, client_ip, framed, ready)
 }
 
 /// Encodes a message. The lengths before the JSON are known only after it is written. So the JSON is written first,
 /// after a gap that is large enough for everything before it. Then the gap is filled backwards, and its unused start is
 /// trimmed.
-fn encode_as<M: Message>(
+fn encode_with_type_name<M: Message>(
     type_name: &str,
     message: &M,
     headers: &[(&str, &str)],

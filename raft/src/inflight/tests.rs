@@ -3,7 +3,7 @@
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-use super::{Inflight, Sizes};
+use super::{EntrySizeQueue, Inflight};
 use crate::types::Index;
 
 #[test]
@@ -50,7 +50,7 @@ fn empty_window_accepts_any_size() {
 fn sizes_match_list_model() {
     for seed in 0..200 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let mut sizes = Sizes::default();
+        let mut sizes = EntrySizeQueue::default();
         let mut model: Vec<(u64, usize)> = Vec::new();
         let mut last = 0;
         for _ in 0..200 {

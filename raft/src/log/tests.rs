@@ -6,7 +6,7 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::Log;
 use crate::entry::{Entry, EntryKind};
-use crate::recovered::Recovered;
+use crate::recovered::RecoveredState;
 use crate::types::{EntryId, Index, LogBase, Term};
 use crate::writes::Writes;
 
@@ -35,7 +35,7 @@ impl Model {
         }
     }
 
-    fn agreeable(&self, asked: EntryId) -> EntryId {
+    fn last_possible_match(&self, asked: EntryId) -> EntryId {
         let all = self.entries.iter().rev();
         all.map(|entry| entry.id)
             .find(|id| id.index <= asked.index && id.term <= asked.term)
@@ -43,11 +43,11 @@ impl Model {
     }
 }
 
-fn below(rng: &mut ChaCha8Rng, end: u64) -> u64 {
+fn random_below(rng: &mut ChaCha8Rng, end: u64) -> u64 {
     rng.next_u64() % end.max(1)
 }
 
-fn check(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
+fn assert_log_matches_model(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
     assert_eq!(log.base(), model.base);
     assert_eq!(log.last(), model.last());
     assert_eq!(log.durable(), model.durable);
@@ -61,12 +61,12 @@ fn check(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
     }
     for _ in 0..4 {
         let asked = EntryId {
-            term: Term(below(rng, 9)),
-            index: Index(first + below(rng, last - first + 4)),
+            term: Term(random_below(rng, 9)),
+            index: Index(first + random_below(rng, last - first + 4)),
         };
         assert_eq!(
             log.last_possible_match(asked),
-            model.agreeable(asked),
+            model.last_possible_match(asked),
             "agreeable for {asked:?}"
         );
     }
@@ -76,16 +76,16 @@ fn check(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
         "an entry that is not durable left the cache"
     );
     for index in cached.0..=last {
-        assert_eq!(log.cached(Index(index)), model.get(Index(index)));
+        assert_eq!(log.cached_entry(Index(index)), model.get(Index(index)));
         assert_eq!(
             log.checksum(Index(index)),
             model.get(Index(index)).map(|entry| entry.checksum)
         );
     }
-    let from = Index(first + 1 + below(rng, last - first + 1));
-    let end = Index(from.0 + below(rng, 6));
-    let bytes_max = below(rng, 400) as usize;
-    let Some(slice) = log.cached_from(from, end, bytes_max) else {
+    let from = Index(first + 1 + random_below(rng, last - first + 1));
+    let end = Index(from.0 + random_below(rng, 6));
+    let bytes_max = random_below(rng, 400) as usize;
+    let Some(slice) = log.cached_entries(from, end, bytes_max) else {
         assert!(from < cached || cached > Index(last));
         return;
     };
@@ -104,15 +104,15 @@ fn check(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
 #[test]
 fn log_matches_vec_model() {
     for seed in 0..300 {
-        let result = std::panic::catch_unwind(|| walk(seed));
+        let result = std::panic::catch_unwind(|| run_random_operations(seed));
         assert!(result.is_ok(), "seed {seed}");
     }
 }
 
-fn walk(seed: u64) {
+fn run_random_operations(seed: u64) {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let retained = [0, 300, 5_000][below(&mut rng, 3) as usize];
-    let mut log = Log::new(&Recovered::default(), retained);
+    let retained = [0, 300, 5_000][random_below(&mut rng, 3) as usize];
+    let mut log = Log::new(&RecoveredState::default(), retained);
     let mut model = Model {
         base: LogBase::default(),
         entries: Vec::new(),
@@ -120,16 +120,16 @@ fn walk(seed: u64) {
     };
     let mut term = Term(1);
     for _ in 0..120 {
-        match below(&mut rng, 10) {
+        match random_below(&mut rng, 10) {
             0..=3 => {
-                let payload = Bytes::from(vec![7; below(&mut rng, 100) as usize]);
-                let entry = log.seal_next(term.max(log.last().term), EntryKind::Command, payload);
+                let payload = Bytes::from(vec![7; random_below(&mut rng, 100) as usize]);
+                let entry = log.create_next_entry(term.max(log.last().term), EntryKind::Command, payload);
                 log.append(entry.clone());
                 model.entries.push(entry);
             }
             4 => term = term.next(),
             5 if !model.entries.is_empty() => {
-                let kept = below(&mut rng, model.entries.len() as u64) as usize;
+                let kept = random_below(&mut rng, model.entries.len() as u64) as usize;
                 let from = model.entries[kept].index();
                 log.truncate_from(from, model.entries[kept].previous);
                 model.entries.truncate(kept);
@@ -137,11 +137,11 @@ fn walk(seed: u64) {
             }
             6 | 7 => {
                 let gap = log.last().index.0 - model.durable.0;
-                let index = Index(model.durable.0 + below(&mut rng, gap + 1));
-                log.persisted(index);
+                let index = Index(model.durable.0 + random_below(&mut rng, gap + 1));
+                log.mark_durable(index);
                 model.durable = index;
             }
-            8 => log.evict(below(&mut rng, 600) as usize),
+            8 => log.evict(random_below(&mut rng, 600) as usize),
             _ => {
                 let limit = model.durable;
                 let cut = log.compaction_index(limit, retained);
@@ -157,19 +157,19 @@ fn walk(seed: u64) {
                 }
             }
         }
-        check(&log, &model, &mut rng);
+        assert_log_matches_model(&log, &model, &mut rng);
     }
 }
 
 #[test]
 fn compaction_keeps_approximately_retained_bytes() {
     let retained = 10_000;
-    let mut log = Log::new(&Recovered::default(), retained);
+    let mut log = Log::new(&RecoveredState::default(), retained);
     for _ in 0..1_000 {
-        let entry = log.seal_next(Term(1), EntryKind::Command, Bytes::from_static(&[0; 36]));
+        let entry = log.create_next_entry(Term(1), EntryKind::Command, Bytes::from_static(&[0; 36]));
         log.append(entry);
     }
-    log.persisted(Index(1_000));
+    log.mark_durable(Index(1_000));
     let cut = log.compaction_index(Index(900), retained).0;
     // With 100 bytes per entry, a hundred entries remain before the limit, with the accuracy of one size sample.
     assert!((798..=802).contains(&cut), "cut at {cut}");
@@ -178,21 +178,21 @@ fn compaction_keeps_approximately_retained_bytes() {
 
 #[test]
 fn recovered_entries_of_unknown_size_are_compacted_gradually() {
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         terms: vec![(Index(1), Term(1))],
         last: EntryId {
             term: Term(1),
             index: Index(1_000),
         },
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
     let mut log = Log::new(&recovered, 100_000);
     assert_eq!(log.compaction_index(Index(1_000), 100_000), Index(0));
     for _ in 0..500 {
-        let entry = log.seal_next(Term(1), EntryKind::Command, Bytes::from_static(&[0; 36]));
+        let entry = log.create_next_entry(Term(1), EntryKind::Command, Bytes::from_static(&[0; 36]));
         log.append(entry);
     }
-    log.persisted(Index(1_500));
+    log.mark_durable(Index(1_500));
     // 50,000 new bytes replace half of the 100,000 bytes that were estimated for the old entries.
     let cut = log.compaction_index(Index(1_500), 100_000).0;
     assert!((495..=505).contains(&cut), "cut at {cut}");

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     Body, Boot, Config, Configuration, Effects, Entry, EntryKind, HardState, Identity, Incarnation, Index,
-    Input, Load, LoadTarget, Loaded, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId, Raft,
-    ReadId, Recovered, SnapshotMeta, SnapshotWork, Term,
+    Input, Load, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal, ProposalId,
+    Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Term,
 };
 
 /// Contents of a node's disk.
@@ -29,7 +29,7 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    pub(crate) fn last(&self) -> Index {
+    pub(crate) fn last_index(&self) -> Index {
         Index(self.base.id.index.0 + self.entries.len() as u64)
     }
 
@@ -57,14 +57,14 @@ impl Disk {
             .unwrap()
     }
 
-    pub(crate) fn recovered(&self) -> Recovered {
+    pub(crate) fn recovered_state(&self) -> RecoveredState {
         let mut terms: Vec<(Index, Term)> = Vec::new();
         for entry in &self.entries {
             if terms.last().is_none_or(|run| run.1 != entry.term()) {
                 terms.push((entry.index(), entry.term()));
             }
         }
-        Recovered {
+        RecoveredState {
             hard_state: self.hard_state,
             base: self.base,
             terms,
@@ -109,7 +109,7 @@ impl Disk {
                 .truncate((from.0 - self.base.id.index.0 - 1) as usize);
         }
         for entry in &persist.entries {
-            assert_eq!(entry.index(), self.last().next(), "a gap in the log");
+            assert_eq!(entry.index(), self.last_index().next(), "a gap in the log");
             self.entries.push(entry.clone());
         }
         self.hard_state = persist.hard_state.unwrap_or(self.hard_state);
@@ -217,7 +217,7 @@ impl Cluster {
             boot,
         };
         let seed = id * 1_000 + boot.0;
-        let raft = Raft::new(self.config, identity, disk.recovered(), seed).unwrap();
+        let raft = Raft::new(self.config, identity, disk.recovered_state(), seed).unwrap();
         let node = Node {
             raft,
             identity,
@@ -235,7 +235,7 @@ impl Cluster {
         &self.nodes[&NodeId(id)]
     }
 
-    pub(crate) fn note(&mut self, line: String) {
+    pub(crate) fn add_transcript_line(&mut self, line: String) {
         self.trace.push(line);
     }
 
@@ -243,7 +243,7 @@ impl Cluster {
         let node = self.nodes.get_mut(&NodeId(id)).unwrap();
         node.is_up = false;
         node.queue.clear();
-        self.note(format!("{id} crashes"));
+        self.add_transcript_line(format!("{id} crashes"));
     }
 
     pub(crate) fn restart(&mut self, id: u64, change: impl FnOnce(&mut Disk, Boot)) {
@@ -253,17 +253,17 @@ impl Cluster {
         change(&mut disk, boot);
         self.start(id, disk, boot);
         let seed = self.node(id).seed;
-        self.note(format!(
+        self.add_transcript_line(format!(
             "{id} starts, boot {boot}, log {}, seed {seed}",
-            self.node(id).disk.last()
+            self.node(id).disk.last_index()
         ));
     }
 
     pub(crate) fn step(&mut self, id: u64, input: Input) {
-        self.feed(NodeId(id), input);
+        self.pass_input(NodeId(id), input);
     }
 
-    fn feed(&mut self, id: NodeId, input: Input) {
+    fn pass_input(&mut self, id: NodeId, input: Input) {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up) else {
             return;
         };
@@ -296,20 +296,20 @@ impl Cluster {
                 node.raft.step(Input::Applied(last));
             }
             if let Some(work) = effects.snapshot {
-                self.do_snapshot(id, work);
+                self.run_snapshot_work(id, work);
             }
             if let Some(persist) = effects.persist {
                 let node = self.nodes.get_mut(&id).unwrap();
                 node.queue.push_back(persist);
                 if !node.is_disk_held {
-                    self.sync(id);
+                    self.complete_writes(id);
                 }
             }
         }
     }
 
     /// Completes the queued writes.
-    fn sync(&mut self, id: NodeId) {
+    fn complete_writes(&mut self, id: NodeId) {
         while let Some(persist) = self.nodes.get_mut(&id).unwrap().queue.pop_front() {
             let node = self.nodes.get_mut(&id).unwrap();
             node.disk.write(&persist, node.identity.boot);
@@ -320,17 +320,17 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn hold_disk(&mut self, id: u64, is_held: bool) {
+    pub(crate) fn set_disk_paused(&mut self, id: u64, is_held: bool) {
         self.nodes.get_mut(&NodeId(id)).unwrap().is_disk_held = is_held;
         if !is_held {
-            self.sync(NodeId(id));
+            self.complete_writes(NodeId(id));
             self.run_effects(NodeId(id));
         }
     }
 
     /// Simulates slow snapshots: while `is_held` is set, they start but do not complete. Returns how many were started
     /// while held.
-    pub(crate) fn hold_snapshots(&mut self, id: u64, is_held: bool) -> usize {
+    pub(crate) fn set_snapshots_paused(&mut self, id: u64, is_held: bool) -> usize {
         let node = self.nodes.get_mut(&NodeId(id)).unwrap();
         let made = node.held_snapshots.take().unwrap_or_default();
         node.held_snapshots = is_held.then(Vec::new);
@@ -341,7 +341,7 @@ impl Cluster {
         count
     }
 
-    fn do_snapshot(&mut self, id: NodeId, work: SnapshotWork) {
+    fn run_snapshot_work(&mut self, id: NodeId, work: SnapshotWork) {
         let node = self.nodes.get_mut(&id).unwrap();
         let done = match work {
             SnapshotWork::Make { .. } => {
@@ -364,7 +364,7 @@ impl Cluster {
     }
 
     /// Delivers messages until none is in flight.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn deliver_all_messages(&mut self) {
         self.deliver(100_000);
         assert!(self.network.is_empty(), "the cluster never comes to rest");
     }
@@ -376,19 +376,19 @@ impl Cluster {
                 return;
             };
             let is_up = self.nodes.get(&to).is_some_and(|node| node.is_up);
-            let text = describe(&message);
+            let text = describe_message(&message);
             if self.cut.contains(&(from, to)) || !is_up {
-                self.note(format!("{from}->{to} {text} LOST"));
+                self.add_transcript_line(format!("{from}->{to} {text} LOST"));
             } else {
-                self.note(format!("{from}->{to} {text}"));
-                self.feed(to, Input::Message(message));
+                self.add_transcript_line(format!("{from}->{to} {text}"));
+                self.pass_input(to, Input::Message(message));
             }
         }
     }
 
     pub(crate) fn tick(&mut self, id: u64, count: u32) {
         for _ in 0..count {
-            self.feed(NodeId(id), Input::Tick);
+            self.pass_input(NodeId(id), Input::Tick);
         }
     }
 
@@ -397,9 +397,9 @@ impl Cluster {
         for _ in 0..ticks {
             let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
             for id in ids {
-                self.feed(id, Input::Tick);
+                self.pass_input(id, Input::Tick);
             }
-            self.settle();
+            self.deliver_all_messages();
         }
     }
 
@@ -423,12 +423,12 @@ impl Cluster {
                 }
             }
             self.network.clear();
-            let mut patience = 2 * self.config.election_ticks;
-            while self.network.is_empty() && patience > 0 {
+            let mut timeout = 2 * self.config.election_ticks;
+            while self.network.is_empty() && timeout > 0 {
                 self.tick(id, 1);
-                patience -= 1;
+                timeout -= 1;
             }
-            self.settle();
+            self.deliver_all_messages();
             if self.node(id).raft.status().leader == Some(NodeId(id)) {
                 return;
             }
@@ -498,9 +498,9 @@ fn serve_load(disk: &Disk, load: Load) -> Input {
                 index = index.next();
             }
             if entries.is_empty() {
-                Loaded::Gone
+                LoadResult::Gone
             } else {
-                Loaded::Entries(entries)
+                LoadResult::Entries(entries)
             }
         }
         LoadTarget::Chunk {
@@ -510,9 +510,9 @@ fn serve_load(disk: &Disk, load: Load) -> Input {
         } => match &disk.snapshot {
             Some((held, file)) if *held == meta => {
                 let end = (offset as usize + bytes_max).min(file.len());
-                Loaded::Chunk(Bytes::copy_from_slice(&file[offset as usize..end]))
+                LoadResult::Chunk(Bytes::copy_from_slice(&file[offset as usize..end]))
             }
-            _ => Loaded::Gone,
+            _ => LoadResult::Gone,
         },
     };
     Input::Loaded { id: load.id, result }
@@ -672,7 +672,7 @@ fn describe_persist(persist: &Persist) -> String {
     let sends: Vec<String> = persist
         .then_send
         .iter()
-        .map(|(to, message)| format!("{to} {}", describe(message)))
+        .map(|(to, message)| format!("{to} {}", describe_message(message)))
         .collect();
     if !sends.is_empty() {
         parts.push(format!("then -> {}", sends.join(", ")));
@@ -680,7 +680,7 @@ fn describe_persist(persist: &Persist) -> String {
     parts.join("; ")
 }
 
-pub(crate) fn describe(message: &Message) -> String {
+pub(crate) fn describe_message(message: &Message) -> String {
     let text = match &message.body {
         Body::PreVote(request) => {
             format!(

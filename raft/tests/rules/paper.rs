@@ -14,8 +14,8 @@ mod snapshots;
 use crate::cluster::{self, Cluster, small_config};
 use bytes::Bytes;
 use raft::{
-    Append, AppendReply, Body, Boot, Checksum, Entry, EntryId, EntryKind, Incarnation, Index, Input, Message,
-    NodeId, Persist, RoleKind, Sender, Space, Status, Term, VoteReply, VoteRequest,
+    Append, AppendReply, Body, Boot, Checksum, DiskSpaceLevel, Entry, EntryId, EntryKind, Incarnation, Index,
+    Input, Message, NodeId, Persist, RoleKind, Sender, Status, Term, VoteReply, VoteRequest,
 };
 
 /// A single node whose peers are simulated by the test.
@@ -53,11 +53,11 @@ impl NodeUnderTest {
 
     /// Wins the next election with the vote of node 2.
     fn win_election(&mut self) {
-        let mut patience = 100;
+        let mut timeout = 100;
         while self.status().role != RoleKind::PreCandidate {
             self.tick(1);
-            patience -= 1;
-            assert!(patience > 0, "does not campaign");
+            timeout -= 1;
+            assert!(timeout > 0, "does not campaign");
         }
         let asked = self.status().term.next();
         self.receive_message(
@@ -116,16 +116,16 @@ impl NodeUnderTest {
         std::mem::take(&mut self.cluster.trace)
     }
 
-    fn hold_disk(&mut self) {
-        self.cluster.hold_disk(OWN_ID, true);
+    fn pause_disk(&mut self) {
+        self.cluster.set_disk_paused(OWN_ID, true);
     }
 
-    fn release_disk(&mut self) {
-        self.cluster.hold_disk(OWN_ID, false);
+    fn resume_disk(&mut self) {
+        self.cluster.set_disk_paused(OWN_ID, false);
     }
 
     /// Writes that were submitted but are not durable yet.
-    fn queue(&self) -> Vec<&Persist> {
+    fn pending_writes(&self) -> Vec<&Persist> {
         self.cluster.node(OWN_ID).queue.iter().collect()
     }
 }
@@ -136,11 +136,11 @@ fn sender(id: u64) -> Sender {
         incarnation: Incarnation(id * 10),
         boot: Boot(1),
         suspicion: None,
-        space: Space::Ample,
+        space: DiskSpaceLevel::Ample,
     }
 }
 
-fn id(term: u64, index: u64) -> EntryId {
+fn entry_id(term: u64, index: u64) -> EntryId {
     EntryId {
         term: Term(term),
         index: Index(index),
@@ -153,7 +153,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
     let mut made = Vec::new();
     for (index, term) in (1..).zip(terms) {
         let entry = Entry::seal(
-            id(*term, index),
+            entry_id(*term, index),
             EntryKind::Command,
             Bytes::from_static(b"e"),
             previous,
@@ -165,7 +165,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
 }
 
 /// An append request for a log with these terms, without its first `skip` entries.
-fn append(terms: &[u64], skip: usize, commit: u64) -> Body {
+fn append_request(terms: &[u64], skip: usize, commit: u64) -> Body {
     let all = entries(terms);
     let previous = if skip == 0 {
         EntryId::default()
@@ -179,7 +179,7 @@ fn append(terms: &[u64], skip: usize, commit: u64) -> Body {
     })
 }
 
-fn vote(term: u64, last: EntryId) -> Body {
+fn vote_request(term: u64, last: EntryId) -> Body {
     Body::Vote(VoteRequest {
         term: Term(term),
         last,
@@ -187,14 +187,15 @@ fn vote(term: u64, last: EntryId) -> Body {
     })
 }
 
-fn accepted(matched: u64) -> Body {
+fn accepted_reply(matched: u64) -> Body {
     Body::AppendReply(AppendReply::Accepted {
         matched: Index(matched),
     })
 }
 
-fn granted(said: &[(u64, Body)]) -> Vec<(u64, bool)> {
-    said.iter()
+fn vote_results(output: &[(u64, Body)]) -> Vec<(u64, bool)> {
+    output
+        .iter()
         .filter_map(|(to, body)| match body {
             Body::VoteReply(reply) => Some((*to, reply.granted)),
             _ => None,

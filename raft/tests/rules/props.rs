@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, member, small_config};
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Cleared, Configuration, Entry, EntryId,
-    EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member, Message, NodeId, Proposal,
-    ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta,
-    SnapshotReply, Space, Tally, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DiskSpaceLevel, Entry,
+    EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member, Message, NodeId,
+    Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk,
+    SnapshotMeta, SnapshotReply, SuspicionCleared, Term, VoteReply, VoteRequest, VoteTally,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -20,32 +20,32 @@ impl SeededRng {
         SeededRng(ChaCha8Rng::seed_from_u64(seed))
     }
 
-    fn below(&mut self, end: u64) -> u64 {
+    fn next_below(&mut self, end: u64) -> u64 {
         self.0.next_u64() % end
     }
 
-    fn coin(&mut self) -> bool {
-        self.below(2) == 0
+    fn next_bool(&mut self) -> bool {
+        self.next_below(2) == 0
     }
 
     /// Returns a value that is usually small and sometimes a boundary value.
-    fn edge_biased(&mut self) -> u64 {
-        match self.below(12) {
+    fn next_boundary_biased(&mut self) -> u64 {
+        match self.next_below(12) {
             0 => u64::MAX,
             1 => u64::MAX / 2,
-            2 => u64::MAX - self.below(4),
+            2 => u64::MAX - self.next_below(4),
             3 => self.0.next_u64(),
-            _ => self.below(8),
+            _ => self.next_below(8),
         }
     }
 }
 
 fn random_configuration(dice: &mut SeededRng) -> Configuration {
-    let mut configuration = Configuration::single_voter(member(1 + dice.below(9)));
-    for _ in 0..dice.below(9) {
-        let id = NodeId(1 + dice.below(9));
-        let address = "x".repeat(dice.below(40) as usize);
-        let incarnation = Incarnation(dice.edge_biased());
+    let mut configuration = Configuration::single_voter(member(1 + dice.next_below(9)));
+    for _ in 0..dice.next_below(9) {
+        let id = NodeId(1 + dice.next_below(9));
+        let address = "x".repeat(dice.next_below(40) as usize);
+        let incarnation = Incarnation(dice.next_boundary_biased());
         configuration.members.insert(
             id,
             Member {
@@ -54,10 +54,10 @@ fn random_configuration(dice: &mut SeededRng) -> Configuration {
                 address,
             },
         );
-        if dice.coin() {
+        if dice.next_bool() {
             configuration.voters.insert(id);
         }
-        if dice.below(3) == 0 {
+        if dice.next_below(3) == 0 {
             configuration.outgoing.insert(id);
         }
     }
@@ -74,10 +74,10 @@ fn quorums_are_majorities_of_both_sets() {
     for seed in 0..2_000 {
         let mut dice = SeededRng::new(seed);
         let configuration = random_configuration(&mut dice);
-        let yes: BTreeSet<NodeId> = (1..=10).filter(|_| dice.coin()).map(NodeId).collect();
+        let yes: BTreeSet<NodeId> = (1..=10).filter(|_| dice.next_bool()).map(NodeId).collect();
         let no: BTreeSet<NodeId> = (1..=10)
             .map(NodeId)
-            .filter(|id| !yes.contains(id) && dice.coin())
+            .filter(|id| !yes.contains(id) && dice.next_bool())
             .collect();
         let has = |set: &BTreeSet<NodeId>| {
             naive_majority(&configuration.voters, set)
@@ -90,9 +90,9 @@ fn quorums_are_majorities_of_both_sets() {
         );
         let possible: BTreeSet<NodeId> = (1..=10).map(NodeId).filter(|id| !no.contains(id)).collect();
         let expected = match (has(&yes), has(&possible)) {
-            (true, _) => Tally::Won,
-            (false, true) => Tally::Open,
-            (false, false) => Tally::Lost,
+            (true, _) => VoteTally::Won,
+            (false, true) => VoteTally::Open,
+            (false, false) => VoteTally::Lost,
         };
         let vote = |id: NodeId| (yes.contains(&id) || no.contains(&id)).then(|| yes.contains(&id));
         assert_eq!(configuration.tally(vote), expected, "seed {seed}");
@@ -104,7 +104,7 @@ fn quorum_value_is_highest_value_reached_by_quorum() {
     for seed in 0..2_000 {
         let mut dice = SeededRng::new(seed);
         let configuration = random_configuration(&mut dice);
-        let values: Vec<u64> = (0..=10).map(|_| dice.below(20)).collect();
+        let values: Vec<u64> = (0..=10).map(|_| dice.next_below(20)).collect();
         let value = |id: NodeId| values[id.0 as usize];
         let reached = |level: u64| configuration.has_quorum(|id| value(id) >= level);
         let expected = (0..=20).rev().find(|level| reached(*level));
@@ -130,14 +130,14 @@ fn corrupt_configurations_are_rejected_or_canonical() {
     for seed in 0..5_000 {
         let mut dice = SeededRng::new(seed);
         let mut bytes = random_configuration(&mut dice).encode().to_vec();
-        for _ in 0..1 + dice.below(3) {
-            match dice.below(3) {
+        for _ in 0..1 + dice.next_below(3) {
+            match dice.next_below(3) {
                 0 => {
-                    let at = dice.below(bytes.len() as u64) as usize;
-                    bytes[at] ^= 1 << dice.below(8);
+                    let at = dice.next_below(bytes.len() as u64) as usize;
+                    bytes[at] ^= 1 << dice.next_below(8);
                 }
-                1 => bytes.truncate(1 + dice.below(bytes.len() as u64) as usize),
-                _ => bytes.push(dice.below(256) as u8),
+                1 => bytes.truncate(1 + dice.next_below(bytes.len() as u64) as usize),
+                _ => bytes.push(dice.next_below(256) as u8),
             }
         }
         if let Ok(decoded) = Configuration::decode(&bytes) {
@@ -158,15 +158,15 @@ fn arbitrary_messages_never_panic() {
 fn receive_arbitrary_messages(seed: u64) {
     let mut dice = SeededRng::new(seed);
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
-    if dice.coin() {
+    if dice.next_bool() {
         cluster.elect(1);
         cluster.propose(1, &["a", "b", "c"]);
-        cluster.settle();
+        cluster.deliver_all_messages();
     }
-    let receiver = 1 + dice.below(2);
+    let receiver = 1 + dice.next_below(2);
     for _ in 0..200 {
-        match dice.below(10) {
-            0 => cluster.tick(receiver, 1 + dice.below(12) as u32),
+        match dice.next_below(10) {
+            0 => cluster.tick(receiver, 1 + dice.next_below(12) as u32),
             1 => cluster.propose(receiver, &["x"]),
             2 => cluster.read(receiver),
             _ => {
@@ -180,20 +180,25 @@ fn receive_arbitrary_messages(seed: u64) {
 }
 
 fn random_message(dice: &mut SeededRng) -> Message {
-    let id = NodeId(dice.below(5));
-    let incarnation = if dice.below(8) == 0 {
-        Incarnation(dice.edge_biased())
+    let id = NodeId(dice.next_below(5));
+    let incarnation = if dice.next_below(8) == 0 {
+        Incarnation(dice.next_boundary_biased())
     } else {
         Incarnation(id.0 * 10)
     };
-    let suspicion = (dice.below(6) == 0).then(|| Boot(dice.below(3)));
-    let space = [Space::Ample, Space::Ample, Space::Low, Space::Critical][dice.below(4) as usize];
-    let boot = Boot(1 + dice.below(10) / 9);
+    let suspicion = (dice.next_below(6) == 0).then(|| Boot(dice.next_below(3)));
+    let space = [
+        DiskSpaceLevel::Ample,
+        DiskSpaceLevel::Ample,
+        DiskSpaceLevel::Low,
+        DiskSpaceLevel::Critical,
+    ][dice.next_below(4) as usize];
+    let boot = Boot(1 + dice.next_below(10) / 9);
     // Once the node adopts a very high term, it ignores the remaining messages, so such terms are rare.
-    let term = Term(if dice.below(60) == 0 {
-        dice.edge_biased()
+    let term = Term(if dice.next_below(60) == 0 {
+        dice.next_boundary_biased()
     } else {
-        1 + dice.below(4)
+        1 + dice.next_below(4)
     });
     let body = random_body(dice, term);
     Message {
@@ -211,110 +216,122 @@ fn random_message(dice: &mut SeededRng) -> Message {
 
 fn random_body(dice: &mut SeededRng, term: Term) -> Body {
     let entry_id = EntryId {
-        term: Term(dice.edge_biased().min(term.0)),
-        index: Index(dice.edge_biased()),
+        term: Term(dice.next_boundary_biased().min(term.0)),
+        index: Index(dice.next_boundary_biased()),
     };
-    let result = if dice.coin() {
-        Ok(Index(dice.edge_biased()))
+    let result = if dice.next_bool() {
+        Ok(Index(dice.next_boundary_biased()))
     } else {
         Err(Refusal::NoLeader)
     };
-    match dice.below(17) {
+    match dice.next_below(17) {
         0 => Body::PreVote(VoteRequest {
             term: Term(term.0.saturating_add(1)),
             last: entry_id,
-            transfer: dice.coin(),
+            transfer: dice.next_bool(),
         }),
         1 => Body::PreVoteReply(VoteReply {
-            term: Term(dice.edge_biased()),
-            granted: dice.coin(),
+            term: Term(dice.next_boundary_biased()),
+            granted: dice.next_bool(),
         }),
         2 => Body::Vote(VoteRequest {
             term,
             last: entry_id,
-            transfer: dice.coin(),
+            transfer: dice.next_bool(),
         }),
         3 => Body::VoteReply(VoteReply {
             term,
-            granted: dice.coin(),
+            granted: dice.next_bool(),
         }),
         4..=6 => Body::Append(random_append(dice, entry_id)),
         7 => Body::AppendReply(AppendReply::Accepted {
-            matched: Index(dice.edge_biased()),
+            matched: Index(dice.next_boundary_biased()),
         }),
         8 => Body::AppendReply(AppendReply::Rejected {
-            asked: Index(dice.edge_biased()),
+            asked: Index(dice.next_boundary_biased()),
             hint: entry_id,
         }),
         9 => Body::AppendReply(AppendReply::NoSpace),
         10 => Body::Heartbeat(Heartbeat {
-            commit: Index(dice.edge_biased()),
-            round: dice.edge_biased(),
-            held: dice.coin().then(|| AcknowledgedEntry {
-                incarnation: Incarnation(if dice.coin() { 10 } else { dice.edge_biased() }),
+            commit: Index(dice.next_boundary_biased()),
+            round: dice.next_boundary_biased(),
+            held: dice.next_bool().then(|| AcknowledgedEntry {
+                incarnation: Incarnation(if dice.next_bool() {
+                    10
+                } else {
+                    dice.next_boundary_biased()
+                }),
                 entry: entry_id,
             }),
-            everywhere: Index(dice.edge_biased()),
+            everywhere: Index(dice.next_boundary_biased()),
         }),
         11 => Body::HeartbeatReply(HeartbeatReply {
-            round: dice.edge_biased(),
-            durable: Index(dice.edge_biased()),
+            round: dice.next_boundary_biased(),
+            durable: Index(dice.next_boundary_biased()),
         }),
         12 => Body::Snapshot(random_chunk(dice, entry_id)),
         13 => Body::SnapshotReply(SnapshotReply {
             last: entry_id,
-            next_offset: dice.edge_biased(),
-            asked: dice.coin().then(|| dice.edge_biased()),
-            installed: dice.coin().then(|| Index(dice.edge_biased())),
+            next_offset: dice.next_boundary_biased(),
+            asked: dice.next_bool().then(|| dice.next_boundary_biased()),
+            installed: dice.next_bool().then(|| Index(dice.next_boundary_biased())),
         }),
         14 => {
-            let payload = Bytes::from(vec![1; dice.below(700) as usize]);
+            let payload = Bytes::from(vec![1; dice.next_below(700) as usize]);
             Body::Forward(vec![Proposal {
-                id: ProposalId(dice.edge_biased()),
+                id: ProposalId(dice.next_boundary_biased()),
                 payload,
-                essential: dice.coin(),
+                essential: dice.next_bool(),
             }])
         }
-        15 => match dice.below(4) {
+        15 => match dice.next_below(4) {
             0 => Body::TimeoutNow,
-            1 => Body::Cleared(Cleared {
-                suspicion: Boot(dice.edge_biased()),
-                boot: Boot(dice.edge_biased()),
+            1 => Body::Cleared(SuspicionCleared {
+                suspicion: Boot(dice.next_boundary_biased()),
+                boot: Boot(dice.next_boundary_biased()),
             }),
-            2 => Body::ReadIndex(vec![ReadId(dice.edge_biased()), ReadId(dice.edge_biased())]),
+            2 => Body::ReadIndex(vec![
+                ReadId(dice.next_boundary_biased()),
+                ReadId(dice.next_boundary_biased()),
+            ]),
             _ => {
                 let outcome = ProposalOutcome {
-                    id: ProposalId(dice.edge_biased()),
+                    id: ProposalId(dice.next_boundary_biased()),
                     result: Err(Refusal::NoLeader),
                 };
                 Body::ForwardReply(vec![outcome])
             }
         },
         _ => Body::ReadIndexReply(ReadIndexReply {
-            ids: vec![ReadId(dice.edge_biased())],
+            ids: vec![ReadId(dice.next_boundary_biased())],
             result,
-            asker: Boot(dice.below(3)),
+            asker: Boot(dice.next_below(3)),
         }),
     }
 }
 
 fn random_append(dice: &mut SeededRng, previous: EntryId) -> Append {
     let mut entries: Vec<Entry> = Vec::new();
-    let mut checksum = Checksum(dice.edge_biased() as u32);
+    let mut checksum = Checksum(dice.next_boundary_biased() as u32);
     let mut id = previous;
-    for _ in 0..dice.below(4) {
-        let skip = if dice.below(8) == 0 { dice.edge_biased() } else { 1 };
+    for _ in 0..dice.next_below(4) {
+        let skip = if dice.next_below(8) == 0 {
+            dice.next_boundary_biased()
+        } else {
+            1
+        };
         id = EntryId {
             term: id.term,
             index: Index(id.index.0.wrapping_add(skip)),
         };
-        let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][dice.below(3) as usize];
+        let kind =
+            [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][dice.next_below(3) as usize];
         let mut payload = random_configuration(dice).encode();
-        if dice.below(4) == 0 {
-            payload.truncate(dice.below(30) as usize);
+        if dice.next_below(4) == 0 {
+            payload.truncate(dice.next_below(30) as usize);
         }
         let mut entry = Entry::seal(id, kind, payload, checksum);
-        if dice.below(8) == 0 {
+        if dice.next_below(8) == 0 {
             entry.checksum = Checksum(0);
         }
         checksum = entry.checksum;
@@ -323,14 +340,14 @@ fn random_append(dice: &mut SeededRng, previous: EntryId) -> Append {
     Append {
         previous,
         entries,
-        commit: Index(dice.edge_biased()),
+        commit: Index(dice.next_boundary_biased()),
     }
 }
 
 fn random_chunk(dice: &mut SeededRng, last: EntryId) -> SnapshotChunk {
-    let data = Bytes::from(vec![3; dice.below(20) as usize]);
+    let data = Bytes::from(vec![3; dice.next_below(20) as usize]);
     let mut checksum = crc32fast::hash(&data);
-    if dice.below(4) == 0 {
+    if dice.next_below(4) == 0 {
         checksum ^= 1;
     }
     // Never complete, because the forged chunks would have to match the checksum of the entire file.
@@ -338,12 +355,12 @@ fn random_chunk(dice: &mut SeededRng, last: EntryId) -> SnapshotChunk {
         last,
         checksum: Checksum(1),
         configuration: random_configuration(dice),
-        size_bytes: 1_000_000 + dice.below(3),
+        size_bytes: 1_000_000 + dice.next_below(3),
         file_checksum: 1,
     };
     SnapshotChunk {
         meta,
-        offset: dice.edge_biased(),
+        offset: dice.next_boundary_biased(),
         data,
         checksum,
     }

@@ -7,12 +7,12 @@
 use std::path::{Path, PathBuf};
 
 use crate::cluster::{self, Cluster, describe_configuration, member, small_config};
-use raft::{Boot, Change, Config, Index, Input, NodeId, Space};
+use raft::{Boot, Change, Config, DiskSpaceLevel, Index, Input, NodeId};
 
 #[test]
 fn transcripts_match_golden_files() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
-    let mut paths: Vec<PathBuf> = std::fs::read_dir(folder)
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
+    let mut paths: Vec<PathBuf> = std::fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().path())
         .collect();
@@ -76,12 +76,12 @@ fn create_cluster(words: &[&str]) -> Cluster {
     let ids: Vec<u64> = words[1..].iter().filter_map(|word| word.parse().ok()).collect();
     let mut config = small_config();
     for (key, value) in words[1..].iter().filter_map(|word| word.split_once('=')) {
-        set(&mut config, key, value.parse().unwrap());
+        set_config_option(&mut config, key, value.parse().unwrap());
     }
     Cluster::new(&ids, config)
 }
 
-fn set(config: &mut Config, key: &str, value: usize) {
+fn set_config_option(config: &mut Config, key: &str, value: usize) {
     match key {
         "inflight" => config.inflight_count_max = value,
         "append" => config.append_bytes_max = value,
@@ -103,29 +103,29 @@ fn run_command(cluster: &mut Cluster, words: &[&str]) {
         "read" => cluster.read(number(1)),
         "tick" => cluster.tick(number(1), number(2) as u32),
         "pass" => cluster.tick_all(number(1) as u32),
-        "settle" => cluster.settle(),
+        "settle" => cluster.deliver_all_messages(),
         "deliver" => cluster.deliver(number(1) as usize),
-        "lose" => lose(cluster, words),
-        "hold" => cluster.hold_disk(number(1), true),
-        "release" => cluster.hold_disk(number(1), false),
+        "lose" => drop_messages(cluster, words),
+        "hold" => cluster.set_disk_paused(number(1), true),
+        "release" => cluster.set_disk_paused(number(1), false),
         "hold-snapshots" => {
-            cluster.hold_snapshots(number(1), true);
+            cluster.set_snapshots_paused(number(1), true);
         }
         "release-snapshots" => {
-            cluster.hold_snapshots(number(1), false);
+            cluster.set_snapshots_paused(number(1), false);
         }
         "crash" => cluster.crash(number(1)),
         "restart" => restart(cluster, number(1), &words[2..]),
         "partition" => {
             let (left, right) = words[1..].split_at(words[1..].iter().position(|word| *word == "|").unwrap());
-            cluster.partition(&numbers(left), &numbers(&right[1..]));
+            cluster.partition(&parse_numbers(left), &parse_numbers(&right[1..]));
         }
         "heal" => cluster.heal(),
         "join" => {
             cluster.start(number(2), cluster::Disk::default(), Boot(1));
-            change(cluster, number(1), Change::Add(member(number(2))));
+            change_membership(cluster, number(1), Change::Add(member(number(2))));
         }
-        "remove" => change(cluster, number(1), Change::Remove(NodeId(number(2)))),
+        "remove" => change_membership(cluster, number(1), Change::Remove(NodeId(number(2)))),
         "transfer" => {
             let id = cluster.next_proposal_id();
             let to = words[2].parse().ok().map(NodeId);
@@ -133,9 +133,9 @@ fn run_command(cluster: &mut Cluster, words: &[&str]) {
         }
         "space" => {
             let space = match words[2] {
-                "ample" => Space::Ample,
-                "low" => Space::Low,
-                _ => Space::Critical,
+                "ample" => DiskSpaceLevel::Ample,
+                "low" => DiskSpaceLevel::Low,
+                _ => DiskSpaceLevel::Critical,
             };
             cluster.step(number(1), Input::Space(space));
         }
@@ -145,22 +145,22 @@ fn run_command(cluster: &mut Cluster, words: &[&str]) {
             run_command(cluster, &words[1..]);
             cluster.trace.clear();
         }
-        "status" => status(cluster),
+        "status" => record_status(cluster),
         other => panic!("no command {other}"),
     }
 }
 
-fn numbers(words: &[&str]) -> Vec<u64> {
+fn parse_numbers(words: &[&str]) -> Vec<u64> {
     words.iter().map(|word| word.parse().unwrap()).collect()
 }
 
-fn change(cluster: &mut Cluster, leader: u64, change: Change) {
+fn change_membership(cluster: &mut Cluster, leader: u64, change: Change) {
     let id = cluster.next_proposal_id();
     cluster.step(leader, Input::Change { id, change });
 }
 
-/// `lose` drops all messages in flight; `lose TO` drops those to one node; `lose TO N` drops only the first N of those.
-fn lose(cluster: &mut Cluster, words: &[&str]) {
+/// `drop_messages` drops all messages in flight; `lose TO` drops those to one node; `lose TO N` drops only the first N of those.
+fn drop_messages(cluster: &mut Cluster, words: &[&str]) {
     let to = words.get(1).map(|word| NodeId(word.parse().unwrap()));
     let mut left = words.get(2).map_or(usize::MAX, |word| word.parse().unwrap());
     let mut kept = std::collections::VecDeque::new();
@@ -171,9 +171,9 @@ fn lose(cluster: &mut Cluster, words: &[&str]) {
                 "{}->{} {} LOST",
                 message.0,
                 message.1,
-                cluster::describe(&message.2)
+                cluster::describe_message(&message.2)
             );
-            cluster.note(text);
+            cluster.add_transcript_line(text);
         } else {
             kept.push_back(message);
         }
@@ -191,13 +191,13 @@ fn restart(cluster: &mut Cluster, id: u64, how: &[&str]) {
         }
         let kept = disk.entries.len() - lost;
         disk.entries.truncate(kept);
-        let last = disk.last();
+        let last = disk.last_index();
         disk.applied = disk.applied.min(last);
         disk.state.retain(|(index, _)| *index <= last);
     });
 }
 
-fn status(cluster: &mut Cluster) {
+fn record_status(cluster: &mut Cluster) {
     let mut lines = Vec::new();
     for (id, node) in cluster.nodes.iter().filter(|(_, node)| node.is_up) {
         let status = node.raft.status();
@@ -230,6 +230,6 @@ fn status(cluster: &mut Cluster) {
         }
     }
     for line in lines {
-        cluster.note(line);
+        cluster.add_transcript_line(line);
     }
 }

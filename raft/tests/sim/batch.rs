@@ -18,7 +18,7 @@ pub(crate) struct Batch {
 }
 
 /// Result of the run of one seed.
-pub(crate) struct Outcome {
+pub(crate) struct SeedOutcome {
     pub(crate) counters: Counters,
     pub(crate) result: CheckResult,
 }
@@ -33,7 +33,7 @@ pub(crate) fn env_number(name: &str) -> Option<u64> {
 }
 
 /// Runs one seed through both phases. A panic of the core or the simulator is a failure like any other.
-pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> Outcome {
+pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> SeedOutcome {
     let mut counters = Counters::default();
     let run = AssertUnwindSafe(|| {
         let mut world = World::new(seed, wish)?;
@@ -49,21 +49,21 @@ pub(crate) fn run_seed(seed: u64, steps: u64, wish: SimOptions) -> Outcome {
             .unwrap_or_default();
         Err(Violation::new("assertion", text))
     });
-    Outcome { counters, result }
+    SeedOutcome { counters, result }
 }
 
 impl World {
     /// Injects faults for `steps` steps, then runs the healing phase.
     fn run(&mut self, steps: u64) -> CheckResult {
         while self.counters.steps < steps {
-            self.advance()?;
+            self.process_next_event()?;
         }
         self.heal()
     }
 }
 
 /// Results of a batch.
-struct Summary {
+struct BatchSummary {
     counters: Counters,
     seeds: u64,
     /// Failures, in the order in which they were seen.
@@ -71,27 +71,27 @@ struct Summary {
 }
 
 thread_local! {
-    static QUIET: Cell<bool> = const { Cell::new(false) };
+    static PANIC_OUTPUT_SUPPRESSED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Suppresses the panic output of this thread, for runs in which an injected bug is expected to panic.
 fn suppress_panic_output(quiet: bool) {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
+    static INSTALL_PANIC_HOOK: Once = Once::new();
+    INSTALL_PANIC_HOOK.call_once(|| {
         let print = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            if !QUIET.get() {
+            if !PANIC_OUTPUT_SUPPRESSED.get() {
                 print(panic);
             }
         }));
     });
-    QUIET.set(quiet);
+    PANIC_OUTPUT_SUPPRESSED.set(quiet);
 }
 
-fn run(batch: &Batch, wish: SimOptions) -> Summary {
+fn run(batch: &Batch, wish: SimOptions) -> BatchSummary {
     let next = AtomicU64::new(0);
     let stop = AtomicBool::new(false);
-    let summary = Mutex::new(Summary {
+    let summary = Mutex::new(BatchSummary {
         counters: Counters::default(),
         seeds: 0,
         failures: Vec::new(),

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{
-    Boot, Configuration, Entry, EntryId, EntryKind, HardState, Identity, Index, Loaded, LogBase, Persist,
-    Recovered, SnapshotMeta,
+    Boot, Configuration, Entry, EntryId, EntryKind, HardState, Identity, Index, LoadResult, LogBase, Persist,
+    RecoveredState, SnapshotMeta,
 };
 
 use super::bug::SimBug;
@@ -44,7 +44,7 @@ impl Log {
     }
 
     /// ID and checksum at an index, including the base.
-    pub(crate) fn at(&self, index: Index) -> Option<LogBase> {
+    pub(crate) fn position_at_index(&self, index: Index) -> Option<LogBase> {
         if index == self.base.id.index {
             return Some(self.base);
         }
@@ -89,7 +89,7 @@ impl Log {
         if base.id.index <= self.base.id.index {
             return;
         }
-        let here = self.at(base.id.index);
+        let here = self.position_at_index(base.id.index);
         assert!(
             here == Some(base),
             "the log is cut at {base:?} but holds {here:?} there"
@@ -129,7 +129,7 @@ struct InflightWrite {
 }
 
 /// Result of a completed sync, which the simulation reports to the oracle.
-pub(crate) enum Completion {
+pub(crate) enum SyncCompletion {
     /// These persists are now durable, in order.
     Done(Vec<Persist>),
     /// The sync failed. No further write becomes durable until the process restarts.
@@ -140,9 +140,9 @@ pub(crate) enum Completion {
 }
 
 /// Result of opening the disk.
-pub(crate) struct Opened {
+pub(crate) struct OpenedDisk {
     pub(crate) identity: Identity,
-    pub(crate) recovered: Recovered,
+    pub(crate) recovered: RecoveredState,
     /// Whether opening the disk revealed possible data loss, which made the node suspect.
     pub(crate) newly_suspect: bool,
 }
@@ -203,7 +203,7 @@ impl Disk {
     }
 
     /// The disk of a bootstrap node: configuration entry 1 in term 1, with its recorded fsync position.
-    pub(crate) fn bootstrapped(entry: &Entry, bug: Option<SimBug>) -> Disk {
+    pub(crate) fn for_bootstrap_node(entry: &Entry, bug: Option<SimBug>) -> Disk {
         let mut disk = Disk::empty(bug);
         disk.log.append(entry);
         disk.hard_state = HardState {
@@ -231,14 +231,14 @@ impl Disk {
         let count = self.queue.len().min(fold_max);
         self.flight = Some(InflightWrite { count, fails });
         if self.bug != Some(SimBug::MarkNotLowered) {
-            self.lower_mark(count);
+            self.lower_synced_position(count);
         }
         true
     }
 
     /// Rule 2: before a batch that truncates at or below the recorded fsync position, or an install that discards
     /// entries up to it, a lower position is written and synced first.
-    fn lower_mark(&mut self, count: usize) {
+    fn lower_synced_position(&mut self, count: usize) {
         for persist in self.queue.iter().take(count) {
             if let Some(meta) = &persist.reset_to {
                 self.mark.synced = meta.last;
@@ -249,14 +249,17 @@ impl Disk {
                 .filter(|from| *from <= self.mark.synced.index)
             {
                 // An index below the log base is covered by the base.
-                let stays = self.log.at(from.prev()).map_or(self.log.base.id, |at| at.id);
+                let stays = self
+                    .log
+                    .position_at_index(from.prev())
+                    .map_or(self.log.base.id, |at| at.id);
                 self.mark.synced = stays;
             }
         }
     }
 
     /// Completes the sync in progress.
-    pub(crate) fn finish_sync(&mut self, dice: &mut SeededRng, raise_mark: bool) -> Completion {
+    pub(crate) fn finish_sync(&mut self, dice: &mut SeededRng, raise_mark: bool) -> SyncCompletion {
         let flight = self.flight.take().expect("a sync is under way");
         if flight.fails {
             self.poisoned = true;
@@ -265,14 +268,14 @@ impl Disk {
                 self.save_stable_storage();
                 self.write_log(flight.count);
             }
-            return Completion::Failed { cached };
+            return SyncCompletion::Failed { cached };
         }
         self.write_log(flight.count);
         self.write_mark(flight.count, raise_mark && self.queue.len() == flight.count);
         if let Some(platter) = &mut self.behind {
             platter.later_writes = true;
         }
-        Completion::Done(self.queue.drain(..flight.count).collect())
+        SyncCompletion::Done(self.queue.drain(..flight.count).collect())
     }
 
     fn save_stable_storage(&mut self) {
@@ -403,7 +406,7 @@ impl Disk {
     }
 
     /// The entry at an index after all submitted writes have completed.
-    pub(crate) fn submitted_at(&self, index: Index) -> Option<LogBase> {
+    pub(crate) fn submitted_position(&self, index: Index) -> Option<LogBase> {
         for persist in self.queue.iter().rev() {
             if let Some(entry) = persist.entries.iter().find(|entry| entry.index() == index) {
                 return Some(LogBase {
@@ -421,7 +424,7 @@ impl Disk {
                 });
             }
         }
-        self.log.at(index)
+        self.log.position_at_index(index)
     }
 
     /// First index after the log base, taking submitted writes into account.
@@ -434,7 +437,7 @@ impl Disk {
     }
 
     /// Reads entries from the disk, like the log reader.
-    pub(crate) fn read_entries(&self, from: Index, end: Index, bytes_max: usize) -> Loaded {
+    pub(crate) fn read_entries(&self, from: Index, end: Index, bytes_max: usize) -> LoadResult {
         let mut bytes = 0;
         let mut entries = Vec::new();
         let mut index = from;
@@ -448,20 +451,20 @@ impl Disk {
             index = index.next();
         }
         if entries.is_empty() {
-            Loaded::Gone
+            LoadResult::Gone
         } else {
-            Loaded::Entries(entries)
+            LoadResult::Entries(entries)
         }
     }
 
     /// Reads a chunk of the snapshot, unless the snapshot has been replaced.
-    pub(crate) fn read_chunk(&self, meta: &SnapshotMeta, offset: u64, bytes_max: usize) -> Loaded {
+    pub(crate) fn read_chunk(&self, meta: &SnapshotMeta, offset: u64, bytes_max: usize) -> LoadResult {
         let Some(file) = self.snapshot.as_ref().filter(|file| file.meta == *meta) else {
-            return Loaded::Gone;
+            return LoadResult::Gone;
         };
         let start = (offset as usize).min(file.bytes.len());
         let end = (start + bytes_max).min(file.bytes.len());
-        Loaded::Chunk(file.bytes.slice(start..end))
+        LoadResult::Chunk(file.bytes.slice(start..end))
     }
 
     /// Memberships on this disk, newest last.
@@ -499,7 +502,7 @@ impl Disk {
     }
 
     /// Loads the snapshot into the state machine, durably.
-    pub(crate) fn install(&mut self, meta: &SnapshotMeta) -> bool {
+    pub(crate) fn install_snapshot(&mut self, meta: &SnapshotMeta) -> bool {
         let Some(file) = self.snapshot.as_ref().filter(|file| file.meta == *meta) else {
             return false;
         };
@@ -563,9 +566,13 @@ impl Disk {
 
     /// [`SimBug::AppliedIndexApart`]: keeps the effects of the entries, but rolls back the applied index.
     fn forget_applied_index(&mut self, dice: &mut SeededRng) {
-        let back = dice.below(4);
+        let back = dice.next_below(4);
         let index = Index(self.machine.applied.id.index.0.saturating_sub(back));
-        if let Some(at) = self.log.at(index).filter(|_| index > self.log.base.id.index) {
+        if let Some(at) = self
+            .log
+            .position_at_index(index)
+            .filter(|_| index > self.log.base.id.index)
+        {
             self.machine.applied = at;
         }
     }
@@ -573,7 +580,7 @@ impl Disk {
     /// Destroys part of the log. If `seen`, the scanner detects the gap. Otherwise the log is cleanly truncated below
     /// the recorded fsync position, so that only this position reveals the loss (a loss above it is undetectable, which
     /// is a known limitation).
-    pub(crate) fn rot(&mut self, dice: &mut SeededRng) -> bool {
+    pub(crate) fn inject_bit_rot(&mut self, dice: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
         let marked = self.mark.synced.index.0.min(last);
@@ -601,7 +608,7 @@ impl Disk {
     /// so that the loss is locally undetectable. Applied entries are kept, because log and state would otherwise be
     /// inconsistent. The newest membership is kept too: with an older one in which it is the only voter, a node would
     /// elect itself, and no core could prevent that. Returns whether any entries could be removed.
-    pub(crate) fn shorten(&mut self, dice: &mut SeededRng) -> bool {
+    pub(crate) fn truncate_log_undetectably(&mut self, dice: &mut SeededRng) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
         let membership = entries.find(|entry| entry.kind == EntryKind::Configuration);
@@ -649,7 +656,7 @@ impl Disk {
     // ---- opening -----------------------------------------------------------------------------------
 
     /// Opens the disk like the real storage (rules 3-6).
-    pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> Opened {
+    pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> OpenedDisk {
         assert!(self.flight.is_none() && self.queue.is_empty(), "opened twice");
         self.mark.boot = Boot(self.mark.boot.0 + 1);
         self.merge_votes();
@@ -667,11 +674,11 @@ impl Disk {
         if self.bug == Some(SimBug::SuspicionForgotten) {
             self.mark.suspicion = None;
         }
-        let recovered = Recovered {
+        let recovered = RecoveredState {
             suspicion,
-            ..self.recovered()
+            ..self.recovered_state()
         };
-        Opened {
+        OpenedDisk {
             identity: Identity {
                 id,
                 incarnation,
@@ -705,7 +712,7 @@ impl Disk {
             .mark
             .resetting
             .take()
-            .filter(|announced| !self.holds(*announced))
+            .filter(|announced| !self.contains_entry(*announced))
         else {
             return;
         };
@@ -727,12 +734,12 @@ impl Disk {
         // acknowledged entries precede the snapshot.
         self.damaged = self.scanned_damage;
         if self.machine.applied.id.index < meta.last.index {
-            assert!(self.install(&meta));
+            assert!(self.install_snapshot(&meta));
         }
     }
 
-    fn holds(&self, id: EntryId) -> bool {
-        self.log.at(id.index).is_some_and(|at| at.id == id)
+    fn contains_entry(&self, id: EntryId) -> bool {
+        self.log.position_at_index(id.index).is_some_and(|at| at.id == id)
     }
 
     /// Installs the snapshot if a crash happened between the log reset and the installation.
@@ -746,14 +753,14 @@ impl Disk {
             meta.last.index >= self.log.base.id.index,
             "the log was cut before the snapshot was durable"
         );
-        assert!(self.install(&meta));
+        assert!(self.install_snapshot(&meta));
     }
 
     /// Updates the suspect state (possible data loss) according to rule 5. Returns whether the node has just become
     /// suspect.
     fn update_suspicion(&mut self) -> bool {
         let mark = self.mark.synced;
-        let held = mark.index < self.log.base.id.index || self.holds(mark);
+        let held = mark.index < self.log.base.id.index || self.contains_entry(mark);
         let lost = self.scanned_damage || !held || self.state_diverges_from_log();
         self.scanned_damage = false;
         if self.bug == Some(SimBug::SuspicionEndsAtMark) && !lost {
@@ -768,7 +775,8 @@ impl Disk {
 
     fn state_diverges_from_log(&self) -> bool {
         let applied = self.machine.applied;
-        applied.id.index >= self.log.base.id.index && self.log.at(applied.id.index) != Some(applied)
+        applied.id.index >= self.log.base.id.index
+            && self.log.position_at_index(applied.id.index) != Some(applied)
     }
 
     /// Rule 5: a log that ends before the applied index is reset to that index. The state is synced first.
@@ -784,7 +792,7 @@ impl Disk {
         self.base_configuration = self.machine.configuration.clone();
     }
 
-    fn recovered(&self) -> Recovered {
+    fn recovered_state(&self) -> RecoveredState {
         let mut terms: Vec<(Index, raft::Term)> = Vec::new();
         for entry in &self.log.entries {
             if terms.last().is_none_or(|(_, term)| *term != entry.term()) {
@@ -792,7 +800,7 @@ impl Disk {
             }
         }
         let last = self.log.last();
-        Recovered {
+        RecoveredState {
             hard_state: self.hard_state,
             base: self.log.base,
             terms,

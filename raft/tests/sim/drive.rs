@@ -1,20 +1,20 @@
 //! Executes the effects of a core like the real runtime, and checks each of them.
 
 use raft::{
-    Body, Effects, EntryKind, Index, Input, Load, Message, NodeId, Persist, RoleChange, RoleKind,
-    SnapshotWork, Space,
+    Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, Load, Message, NodeId, Persist, RoleChange,
+    RoleKind, SnapshotWork,
 };
 
 use super::bug::SimBug;
-use super::disk::Completion;
+use super::disk::SyncCompletion;
 use super::invariants::{
     CheckResult, Violation, bounded_terms, configuration_safety, durable_promises, justified_suspicion,
     leader_completeness, monotone_progress, quorum_durability, suspects_do_not_count,
 };
-use super::machine::Outcome;
+use super::machine::ApplyOutcome;
 use super::network::Envelope;
 use super::node::{Process, is_configuration};
-use super::plan::MS;
+use super::plan::MICROS_PER_MS;
 use super::world::{SimEvent, World};
 
 impl World {
@@ -24,12 +24,12 @@ impl World {
             Some(process) => process.raft.step(input),
             None => return Ok(()),
         }
-        self.drain(at)
+        self.drain_effects(at)
     }
 
     /// Executes effects until there are none left. If the plan applies entries immediately, they are applied here in a
     /// loop, because a backlog can have thousands of entries and the core may emit them one by one.
-    pub(crate) fn drain(&mut self, at: usize) -> CheckResult {
+    pub(crate) fn drain_effects(&mut self, at: usize) -> CheckResult {
         loop {
             let Some(process) = &mut self.nodes[at].process else {
                 return Ok(());
@@ -38,14 +38,14 @@ impl World {
                 let effects = process.raft.take_effects();
                 self.execute_effects(at, effects)?;
             } else if !process.apply_scheduled && !process.apply_queue.is_empty() {
-                self.apply_queued(at)?;
+                self.apply_queued_entries(at)?;
             } else {
                 return Ok(());
             }
         }
     }
 
-    fn process(&mut self, at: usize) -> &mut Process {
+    fn running_process(&mut self, at: usize) -> &mut Process {
         self.nodes[at]
             .process
             .as_mut()
@@ -70,20 +70,22 @@ impl World {
         }
         let elected = role.is_some_and(|change| change.role == RoleKind::Leader);
         if elected {
-            self.check_elected(at)?;
+            self.check_new_leader_log(at)?;
         }
         if let Some(persist) = persist {
-            self.submit(at, persist)?;
+            self.submit_write(at, persist)?;
         }
         if let Some(configuration) = configuration {
-            self.process(at).memberships.check_reported(&configuration)?;
+            self.running_process(at)
+                .memberships
+                .check_reported_membership(&configuration)?;
         }
         for (to, message) in send {
             self.send(at, to, message)?;
         }
         for load in load {
             self.counters.loads += 1;
-            let delay = self.dice.range(50, 3 * MS);
+            let delay = self.dice.range(50, 3 * MICROS_PER_MS);
             let life = self.nodes[at].life;
             self.schedule(
                 delay,
@@ -102,7 +104,7 @@ impl World {
         }
         match snapshot {
             Some(SnapshotWork::Make { at_least }) => {
-                let delay = self.dice.range(100, 10 * MS);
+                let delay = self.dice.range(100, 10 * MICROS_PER_MS);
                 let life = self.nodes[at].life;
                 self.schedule(
                     delay,
@@ -116,23 +118,23 @@ impl World {
             Some(SnapshotWork::Install(meta)) => {
                 let delay = self.install_duration();
                 let life = self.nodes[at].life;
-                self.process(at).installing = Some(meta);
+                self.running_process(at).installing = Some(meta);
                 self.schedule(delay, SimEvent::Install { node: at, life });
             }
             None => {}
         }
         if !apply.is_empty() {
-            self.take_committed(at, apply)?;
+            self.queue_committed_entries(at, apply)?;
         }
         Ok(())
     }
 
     fn install_duration(&mut self) -> u64 {
         if !self.plan.installs_long {
-            return self.dice.range(100, 10 * MS);
+            return self.dice.range(100, 10 * MICROS_PER_MS);
         }
         self.counters.long_installs += 1;
-        30 * u64::from(self.plan.config.election_ticks) * 20 * MS
+        30 * u64::from(self.plan.config.election_ticks) * 20 * MICROS_PER_MS
     }
 
     // ---- roles -------------------------------------------------------------------------------------
@@ -144,7 +146,7 @@ impl World {
         let uid = self.nodes[at].uid;
         let suspect = self.nodes[at].disk.mark.suspicion.is_some();
         let process = self.nodes[at].process.as_mut().expect("running");
-        process.cursors.term(change.term)?;
+        process.cursors.check_term(change.term)?;
         process.term = change.term;
         process.role = change.role;
         process.leader = change.leader;
@@ -174,29 +176,29 @@ impl World {
             )?;
             process.commit_at_election = Some(process.raft.status().committed);
             self.counters.elections += 1;
-            self.oracle.elections.leads(uid, change.term)?;
+            self.oracle.elections.record_leader(uid, change.term)?;
         }
         Ok(())
     }
 
     /// Checks the log of a new leader before it appends anything.
-    fn check_elected(&mut self, at: usize) -> CheckResult {
+    fn check_new_leader_log(&mut self, at: usize) -> CheckResult {
         let node = &self.nodes[at];
         let term = node.process.as_ref().expect("running").term;
         let base = node.disk.submitted_base();
         leader_completeness::check(&self.oracle.history, term, base, |index| {
-            node.disk.submitted_at(index)
+            node.disk.submitted_position(index)
         })
     }
 
     // ---- the disk ----------------------------------------------------------------------------------
 
-    fn submit(&mut self, at: usize, mut persist: Persist) -> CheckResult {
-        self.check_submitted(at, &persist)?;
+    fn submit_write(&mut self, at: usize, mut persist: Persist) -> CheckResult {
+        self.check_submitted_write(at, &persist)?;
         if persist.raise_suspicion {
             self.counters.losses_noticed += 1;
             let node = &mut self.nodes[at];
-            node.lost_at = self.oracle.history.last();
+            node.lost_at = self.oracle.history.last_index();
             justified_suspicion::check(node.id, &node.disk, true)?;
         }
         self.counters.truncations += u64::from(persist.truncate_from.is_some());
@@ -212,12 +214,12 @@ impl World {
         Ok(())
     }
 
-    fn check_submitted(&mut self, at: usize, persist: &Persist) -> CheckResult {
+    fn check_submitted_write(&mut self, at: usize, persist: &Persist) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
-        process.cursors.token(persist.token)?;
+        process.cursors.check_write_token(persist.token)?;
         if let Some(hard_state) = persist.hard_state {
-            process.cursors.commit(hard_state.commit)?;
+            process.cursors.check_commit_index(hard_state.commit)?;
         }
         if let Some(base) = persist.compact_to {
             let synced = node.disk.machine_synced.applied.id.index;
@@ -229,7 +231,7 @@ impl World {
                 return Err(Violation::new("monotone_progress", text));
             }
         }
-        process.memberships.submit(persist);
+        process.memberships.record_write(persist);
         for entry in &persist.entries {
             let fresh = self.oracle.logs.record_append(entry)?;
             if is_configuration(entry) {
@@ -237,7 +239,10 @@ impl World {
                 if fresh && process.role == RoleKind::Leader {
                     self.counters.changes_accepted += 1;
                     let status = process.raft.status();
-                    let commit_term = node.disk.submitted_at(status.committed).map(|held| held.id.term);
+                    let commit_term = node
+                        .disk
+                        .submitted_position(status.committed)
+                        .map(|held| held.id.term);
                     configuration_safety::check_leader_append(
                         process.term,
                         before,
@@ -266,19 +271,19 @@ impl World {
     }
 
     /// Handles a completed sync.
-    pub(crate) fn synced(&mut self, at: usize) -> CheckResult {
+    pub(crate) fn on_sync_completed(&mut self, at: usize) -> CheckResult {
         let raise_mark = self.dice.chance_ppm(self.plan.mark_raise_ppm);
         let node = &mut self.nodes[at];
         let was_suspect = node.disk.mark.suspicion.is_some();
         match node.disk.finish_sync(&mut self.dice, raise_mark) {
-            Completion::Done(persists) => self.persisted(at, persists, was_suspect),
-            Completion::Failed { cached } => {
+            SyncCompletion::Done(persists) => self.on_writes_persisted(at, persists, was_suspect),
+            SyncCompletion::Failed { cached } => {
                 self.counters.failed_syncs += 1;
                 self.counters.failed_syncs_cached += u64::from(cached);
                 if self.trace {
                     self.print_trace(&format!("n{}: a sync fails, cached: {cached}", at + 1));
                 }
-                let delay = self.dice.range(1, 30 * MS);
+                let delay = self.dice.range(1, 30 * MICROS_PER_MS);
                 let life = self.nodes[at].life;
                 self.schedule(delay, SimEvent::Exit { node: at, life });
                 Ok(())
@@ -286,17 +291,22 @@ impl World {
         }
     }
 
-    fn persisted(&mut self, at: usize, persists: Vec<Persist>, was_suspect: bool) -> CheckResult {
+    fn on_writes_persisted(&mut self, at: usize, persists: Vec<Persist>, was_suspect: bool) -> CheckResult {
         let node = &mut self.nodes[at];
         let uid = node.uid;
-        if node.is_clean() {
+        if node.has_intact_data() {
             for entry in persists.iter().flat_map(|persist| &persist.entries) {
                 self.oracle.logs.record_durable(entry, uid);
             }
         }
         if was_suspect && node.disk.mark.suspicion.is_none() {
             self.counters.suspicions_cleared += 1;
-            suspects_do_not_count::check_cleared(node.id, &node.disk, node.lost_at, &self.oracle.history)?;
+            suspects_do_not_count::check_suspicion_cleared(
+                node.id,
+                &node.disk,
+                node.lost_at,
+                &self.oracle.history,
+            )?;
             for entry in &node.disk.log.entries {
                 self.oracle.logs.record_durable(entry, uid);
             }
@@ -317,7 +327,7 @@ impl World {
     }
 
     /// Handles a completed disk read for a slow member.
-    pub(crate) fn loaded(&mut self, at: usize, load: Load) -> CheckResult {
+    pub(crate) fn on_disk_read_completed(&mut self, at: usize, load: Load) -> CheckResult {
         let disk = &self.nodes[at].disk;
         let result = match load.what {
             raft::LoadTarget::Entries { range, bytes_max } => {
@@ -344,13 +354,13 @@ impl World {
         }
         let node = &self.nodes[at];
         durable_promises::check(node.id, to, &message, &node.disk)?;
-        suspects_do_not_count::message(&message, &node.disk)?;
+        suspects_do_not_count::check_outgoing_message(&message, &node.disk)?;
         let leads = matches!(
             message.body,
             Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_) | Body::TimeoutNow | Body::Cleared(_)
         );
         if leads {
-            self.oracle.elections.leads(node.uid, message.term)?;
+            self.oracle.elections.record_leader(node.uid, message.term)?;
         }
         self.counters.transfers += u64::from(matches!(message.body, Body::TimeoutNow));
         let target = to.0 as usize - 1;
@@ -387,7 +397,7 @@ impl World {
     }
 
     fn enqueue(&mut self, envelope: Envelope) {
-        let at = self.net.arrival(
+        let at = self.net.arrival_time(
             &self.plan,
             &mut self.dice,
             self.healing,
@@ -401,7 +411,7 @@ impl World {
 
     // ---- the state machine -------------------------------------------------------------------------
 
-    fn take_committed(&mut self, at: usize, entries: Vec<raft::Entry>) -> CheckResult {
+    fn queue_committed_entries(&mut self, at: usize, entries: Vec<raft::Entry>) -> CheckResult {
         self.check_first_commit(at)?;
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
@@ -435,50 +445,50 @@ impl World {
             return Ok(());
         }
         process.commit_at_election = None;
-        let Some(held) = node.disk.submitted_at(committed) else {
+        let Some(held) = node.disk.submitted_position(committed) else {
             return Ok(());
         };
-        leader_completeness::first_commit(process.term, held.id.term)
+        leader_completeness::check_first_commit_term(process.term, held.id.term)
     }
 
     /// Applies the queued entries after the simulated apply delay.
-    pub(crate) fn apply_due(&mut self, at: usize) -> CheckResult {
-        self.process(at).apply_scheduled = false;
-        self.drain(at)
+    pub(crate) fn on_apply_timer(&mut self, at: usize) -> CheckResult {
+        self.running_process(at).apply_scheduled = false;
+        self.drain_effects(at)
     }
 
     /// Applies all queued entries. The caller executes the resulting effects.
-    fn apply_queued(&mut self, at: usize) -> CheckResult {
-        let entries = std::mem::take(&mut self.process(at).apply_queue);
+    fn apply_queued_entries(&mut self, at: usize) -> CheckResult {
+        let entries = std::mem::take(&mut self.running_process(at).apply_queue);
         let Some(last) = entries.back().map(raft::Entry::index) else {
             return Ok(());
         };
         for entry in &entries {
-            self.apply(at, entry)?;
+            self.apply_entry(at, entry)?;
         }
         self.serve_reads(at)?;
-        self.process(at).raft.step(Input::Applied(last));
+        self.running_process(at).raft.step(Input::Applied(last));
         self.maybe_compact(at);
         Ok(())
     }
 
-    fn apply(&mut self, at: usize, entry: &raft::Entry) -> CheckResult {
+    fn apply_entry(&mut self, at: usize, entry: &raft::Entry) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
         let outcome = node.disk.machine.apply(entry, self.plan.bug);
         let first = self
             .oracle
             .history
-            .applied(entry, &node.disk.machine, process.term)?;
+            .record_applied_entry(entry, &node.disk.machine, process.term)?;
         if first {
-            self.oracle.once.applied(entry.index(), outcome)?;
+            self.oracle.once.record_applied_outcome(entry.index(), outcome)?;
             if entry.kind == EntryKind::Configuration {
                 self.counters.changes_committed += 1;
                 self.count_rejoins(at);
             }
-            self.counters.duplicates_suppressed += u64::from(matches!(outcome, Outcome::Duplicate(_)));
-            if let Outcome::Written { stamp, .. } = outcome {
-                self.oracle.refusals.applied(stamp)?;
+            self.counters.duplicates_suppressed += u64::from(matches!(outcome, ApplyOutcome::Duplicate(_)));
+            if let ApplyOutcome::Written { stamp, .. } = outcome {
+                self.oracle.refusals.check_applied_operation(stamp)?;
             }
             let process = self.nodes[at].process.as_ref().expect("running");
             if process.role == RoleKind::Leader {
@@ -486,7 +496,7 @@ impl World {
                 quorum_durability::check(&self.oracle.roll, &self.oracle.logs, entry.id, configurations)?;
             }
         }
-        self.operation_applied(at, entry.index(), outcome)
+        self.on_operation_applied(at, entry.index(), outcome)
     }
 
     /// Counts wiped nodes that have become members again.
@@ -531,9 +541,9 @@ impl World {
         self.step(at, Input::SnapshotMade(meta))
     }
 
-    pub(crate) fn install(&mut self, at: usize) -> CheckResult {
-        self.apply_queued(at)?;
-        self.drain(at)?;
+    pub(crate) fn install_snapshot(&mut self, at: usize) -> CheckResult {
+        self.apply_queued_entries(at)?;
+        self.drain_effects(at)?;
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -549,7 +559,7 @@ impl World {
             );
             return Err(Violation::new("monotone_progress", text));
         }
-        if !node.disk.install(&meta) {
+        if !node.disk.install_snapshot(&meta) {
             let text = format!(
                 "the snapshot at {} is to be loaded and is not on the disk",
                 meta.last.index
@@ -566,7 +576,7 @@ impl World {
     }
 
     /// Reports the free disk space to the core, like the real space monitor.
-    pub(crate) fn set_space(&mut self, at: usize, space: Space) -> CheckResult {
+    pub(crate) fn set_space(&mut self, at: usize, space: DiskSpaceLevel) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };

@@ -1,31 +1,31 @@
 //! Fault injection, within the limits that the design tolerates: at any time, in every membership that a node may act
 //! on, a majority of the voters has lost no data. Beyond that, only the recovery command helps.
 
-use raft::Space;
+use raft::DiskSpaceLevel;
 
 use super::bug::SimBug;
 use super::disk::Disk;
 use super::invariants::{CheckResult, is_quorum};
-use super::plan::{MS, NODES_MAX};
+use super::plan::{MICROS_PER_MS, NODES_MAX};
 use super::world::{SimEvent, World, bootstrap_entry};
 
 /// Injects a fault into the node at the given position.
-type Fault = fn(&mut World, usize) -> CheckResult;
+type FaultInjector = fn(&mut World, usize) -> CheckResult;
 
 impl World {
     /// Injects the next fault.
-    pub(crate) fn fault(&mut self) -> CheckResult {
+    pub(crate) fn inject_fault(&mut self) -> CheckResult {
         let weights = self.plan.faults.clone();
-        let table: [(u64, Fault); 13] = [
+        let table: [(u64, FaultInjector); 13] = [
             (weights.kill, World::kill),
             (weights.power_cut, World::power_cut),
-            (weights.blackout, World::blackout),
-            (weights.rot, World::rot),
-            (weights.wipe, World::wipe),
-            (weights.shorten, World::shorten),
+            (weights.blackout, World::power_cut_all_nodes),
+            (weights.rot, World::inject_bit_rot),
+            (weights.wipe, World::wipe_data_dir),
+            (weights.shorten, World::truncate_log_undetectably),
             (weights.put_back, World::restore_old_copy),
             (weights.partition, World::partition),
-            (weights.one_way, World::cut_one_way),
+            (weights.one_way, World::partition_one_way),
             (weights.isolate, World::isolate),
             (weights.pause, World::pause),
             (weights.low_space, World::fill_disk),
@@ -35,9 +35,9 @@ impl World {
         if total == 0 {
             return Ok(());
         }
-        let mut draw = self.dice.below(total);
+        let mut draw = self.dice.next_below(total);
         // Half of the faults target the leader, where they have the most impact.
-        let any = self.dice.below(self.nodes.len() as u64) as usize;
+        let any = self.dice.next_below(self.nodes.len() as u64) as usize;
         let victim = if self.dice.one_in(2) {
             self.leader().unwrap_or(any)
         } else {
@@ -63,7 +63,7 @@ impl World {
     }
 
     /// R37: cuts the power of all nodes simultaneously.
-    fn blackout(&mut self, _: usize) -> CheckResult {
+    fn power_cut_all_nodes(&mut self, _: usize) -> CheckResult {
         self.counters.blackouts += 1;
         for at in 0..self.nodes.len() {
             self.stop(at, true)?;
@@ -76,19 +76,19 @@ impl World {
     /// Returns whether the node may lose acknowledged data: every membership in effect on any node must keep an intact
     /// quorum.
     fn may_lose_data(&self, victim: usize) -> bool {
-        self.quorum_survives_loss_of(victim, |_| true)
+        self.quorum_survives_node_loss(victim, |_| true)
     }
 
     /// Like `may_lose_data`, but counts only the other nodes whose disk satisfies `holds`.
-    fn quorum_survives_loss_of(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
+    fn quorum_survives_node_loss(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
         if self.damages >= self.plan.damage_max || self.now < self.changing_until {
             return false;
         }
         let harmed = self.nodes[victim].id;
-        let committed = self.oracle.history.last();
+        let committed = self.oracle.history.last_index();
         let stays_clean = |member: &raft::Member| {
             member.id != harmed
-                && self.is_clean_member(member)
+                && self.member_has_intact_data(member)
                 && holds(&self.nodes[member.id.0 as usize - 1].disk)
         };
         self.nodes
@@ -104,13 +104,13 @@ impl World {
             })
     }
 
-    fn rot(&mut self, at: usize) -> CheckResult {
+    fn inject_bit_rot(&mut self, at: usize) -> CheckResult {
         if !self.may_lose_data(at) {
             return Ok(());
         }
         // Bit rot is detected when the data directory is opened, so stop the process first.
         self.stop(at, self.nodes[at].life.is_multiple_of(2))?;
-        if self.nodes[at].disk.rot(&mut self.dice) {
+        if self.nodes[at].disk.inject_bit_rot(&mut self.dice) {
             self.damages += 1;
             self.counters.rots += 1;
             if self.trace {
@@ -128,19 +128,22 @@ impl World {
 
     /// Removes acknowledged entries from the log without leaving evidence on the disk. The node votes based on the
     /// remaining log, so no core can tolerate this unless a majority of the other nodes has all entries.
-    pub(crate) fn shorten(&mut self, at: usize) -> CheckResult {
+    pub(crate) fn truncate_log_undetectably(&mut self, at: usize) -> CheckResult {
         let last = self.nodes[at].disk.log.last().id;
         let holds = |disk: &Disk| {
             let log = disk.durable_log();
-            last.index < log.base.id.index || log.at(last.index).is_some_and(|held| held.id == last)
+            last.index < log.base.id.index
+                || log
+                    .position_at_index(last.index)
+                    .is_some_and(|held| held.id == last)
         };
-        if !self.nodes[at].is_clean() || !self.quorum_survives_loss_of(at, holds) {
+        if !self.nodes[at].has_intact_data() || !self.quorum_survives_node_loss(at, holds) {
             return Ok(());
         }
         self.stop(at, true)?;
         // The write in progress may have reached the disk, and no other node has its entries.
         let is_same = self.nodes[at].disk.log.last().id == last;
-        if is_same && self.nodes[at].disk.shorten(&mut self.dice) {
+        if is_same && self.nodes[at].disk.truncate_log_undetectably(&mut self.dice) {
             self.damages += 1;
             self.counters.logs_shortened += 1;
             if self.trace {
@@ -174,7 +177,7 @@ impl World {
     }
 
     /// Empties the data directory. The node is a different member from now on (R30).
-    fn wipe(&mut self, at: usize) -> CheckResult {
+    fn wipe_data_dir(&mut self, at: usize) -> CheckResult {
         if !self.may_lose_data(at) {
             return Ok(());
         }
@@ -207,24 +210,24 @@ impl World {
             members: [(member.id, member)].into(),
             outgoing: Default::default(),
         };
-        self.nodes[at].disk = Disk::bootstrapped(&bootstrap_entry(&founding), self.plan.bug);
+        self.nodes[at].disk = Disk::for_bootstrap_node(&bootstrap_entry(&founding), self.plan.bug);
     }
 
     // ---- the network -------------------------------------------------------------------------------
 
     fn schedule_heal(&mut self) {
         self.counters.partitions += 1;
-        let delay = self.dice.around(400 * MS);
+        let delay = self.dice.delay_with_mean(400 * MICROS_PER_MS);
         self.schedule(delay, SimEvent::Mend);
     }
 
     /// Splits the nodes into two groups that cannot reach each other.
     fn partition(&mut self, _: usize) -> CheckResult {
-        let side = self.dice.bits();
+        let side = self.dice.next_u64();
         for from in 0..self.nodes.len() {
             for to in 0..self.nodes.len() {
                 if (side >> from ^ side >> to) & 1 == 1 {
-                    self.net.cut(from, to);
+                    self.net.cut_link(from, to);
                 }
             }
         }
@@ -233,9 +236,9 @@ impl World {
     }
 
     /// Drops the outgoing or the incoming messages of one node, for one peer or for all (R34).
-    fn cut_one_way(&mut self, at: usize) -> CheckResult {
+    fn partition_one_way(&mut self, at: usize) -> CheckResult {
         let only = if self.dice.one_in(2) {
-            Some(self.dice.below(NODES_MAX as u64) as usize)
+            Some(self.dice.next_below(NODES_MAX as u64) as usize)
         } else {
             None
         };
@@ -243,7 +246,7 @@ impl World {
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
             if only.is_none_or(|only| only == other) {
                 let (from, to) = if hears { (at, other) } else { (other, at) };
-                self.net.cut(from, to);
+                self.net.cut_link(from, to);
             }
         }
         self.counters.partitions_one_way += 1;
@@ -253,8 +256,8 @@ impl World {
 
     fn isolate(&mut self, at: usize) -> CheckResult {
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
-            self.net.cut(at, other);
-            self.net.cut(other, at);
+            self.net.cut_link(at, other);
+            self.net.cut_link(other, at);
         }
         self.schedule_heal();
         Ok(())
@@ -264,13 +267,13 @@ impl World {
 
     fn pause(&mut self, at: usize) -> CheckResult {
         self.counters.pauses += 1;
-        let length = self.dice.around(500 * MS);
+        let length = self.dice.delay_with_mean(500 * MICROS_PER_MS);
         self.nodes[at].paused_until = self.now + length;
         Ok(())
     }
 
     fn slow_disk(&mut self, at: usize) -> CheckResult {
-        let length = self.dice.around(500 * MS);
+        let length = self.dice.delay_with_mean(500 * MICROS_PER_MS);
         self.nodes[at].slow_until = self.now + length;
         Ok(())
     }
@@ -280,8 +283,10 @@ impl World {
             return Ok(());
         }
         self.counters.low_space += 1;
-        let space = self.dice.pick(&[Space::Low, Space::Low, Space::Critical]);
-        let delay = self.dice.around(300 * MS);
+        let space = self
+            .dice
+            .pick(&[DiskSpaceLevel::Low, DiskSpaceLevel::Low, DiskSpaceLevel::Critical]);
+        let delay = self.dice.delay_with_mean(300 * MICROS_PER_MS);
         let life = self.nodes[at].life;
         self.schedule(delay, SimEvent::SpaceReturns { node: at, life });
         self.set_space(at, space)
@@ -301,7 +306,7 @@ impl World {
             if self.nodes[at].disk.poisoned {
                 self.stop(at, false)?;
             }
-            self.set_space(at, Space::Ample)?;
+            self.set_space(at, DiskSpaceLevel::Ample)?;
         }
         Ok(())
     }

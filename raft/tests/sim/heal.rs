@@ -3,52 +3,52 @@
 //! succeed. Then all replicas must be equal and contain every acknowledged write.
 
 use bytes::Bytes;
-use raft::{Append, Body, Boot, Entry, EntryId, EntryKind, Input, Message, Sender, Space};
+use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
 
 use super::invariants::{CheckResult, Violation, acknowledged_writes};
 use super::machine::KEYS_MAX;
 use super::node::SessionState;
-use super::plan::MS;
+use super::plan::MICROS_PER_MS;
 use super::world::World;
 
 /// Timeout of the healing phase, in virtual time. Elections take at most a few seconds with the longest timeouts of any
 /// plan; the rest is for removing and adding members one by one.
-const HEAL_TIMEOUT_US: u64 = 120_000 * MS;
+const HEAL_TIMEOUT_US: u64 = 120_000 * MICROS_PER_MS;
 
 /// Interval at which the simulated operator checks the cluster.
-const OPERATOR_POLL_INTERVAL_US: u64 = 50 * MS;
+const OPERATOR_POLL_INTERVAL_US: u64 = 50 * MICROS_PER_MS;
 
 impl World {
     /// Runs the healing phase.
     pub(crate) fn heal(&mut self) -> CheckResult {
         self.end_faults()?;
         // Use a light client load instead of the plan's, so that the writes below can settle.
-        self.plan.client_every_us = 5 * MS;
+        self.plan.client_every_us = 5 * MICROS_PER_MS;
         // The log writer must merge all queued writes, or a disk that the plan made slow never catches up.
         self.plan.fold_max = usize::MAX;
         // With one single-entry append in flight at a time, thousands of entries to resend, and the slowest disks and
         // links, a lagging node would appear to be stuck.
-        self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MS);
-        self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MS);
+        self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MICROS_PER_MS);
+        self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MICROS_PER_MS);
         self.run_until_done(
             |world| world.writes_and_reads_done(),
             "one write and one read of every key",
         )?;
         if self.plan.installs_long {
             self.run_until_done(
-                |world| Ok(world.all_keep_up()),
+                |world| Ok(world.no_member_needs_snapshot()),
                 "members that keep up with the writes",
             )?;
         }
         self.shorten_follower_log()?;
         self.quiet = true;
-        self.run_until_done(|world| world.settled(), "a settled cluster")?;
-        self.check_end()?;
+        self.run_until_done(|world| world.is_cluster_settled(), "a settled cluster")?;
+        self.check_final_state()?;
         self.check_conflicts()
     }
 
     /// Returns whether no member needs a snapshot, although writes continue.
-    fn all_keep_up(&self) -> bool {
+    fn no_member_needs_snapshot(&self) -> bool {
         let status = self
             .leader()
             .and_then(|leader| self.nodes[leader].process.as_ref())
@@ -63,10 +63,10 @@ impl World {
     /// active that could replace that leader.
     fn shorten_follower_log(&mut self) -> CheckResult {
         let leader = self.leader();
-        let at = self.dice.below(self.nodes.len() as u64) as usize;
+        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
         if leader.is_some() && leader != Some(at) && self.dice.one_in(4) {
             self.damages = 0;
-            return self.shorten(at);
+            return self.truncate_log_undetectably(at);
         }
         Ok(())
     }
@@ -84,7 +84,7 @@ impl World {
             let Some(leader) = members.rfind(|member| member.id != node.id) else {
                 continue;
             };
-            let before = node.disk.log.at(index.prev()).unwrap_or_default();
+            let before = node.disk.log.position_at_index(index.prev()).unwrap_or_default();
             let id = EntryId {
                 term: status.term.next(),
                 index,
@@ -100,7 +100,7 @@ impl World {
                     incarnation: leader.incarnation,
                     boot: Boot(u64::MAX),
                     suspicion: None,
-                    space: Space::Ample,
+                    space: DiskSpaceLevel::Ample,
                 },
                 term: id.term,
                 body: Body::Append(Append {
@@ -134,7 +134,7 @@ impl World {
         let end = self.now + HEAL_TIMEOUT_US;
         let mut look = self.now;
         while self.now < end {
-            self.advance()?;
+            self.process_next_event()?;
             if self.now < look {
                 continue;
             }
@@ -144,16 +144,16 @@ impl World {
                 return Ok(());
             }
         }
-        let nodes: Vec<String> = self.nodes.iter().map(|node| self.describe(node)).collect();
+        let nodes: Vec<String> = self.nodes.iter().map(|node| self.describe_node(node)).collect();
         let text = format!(
             "no sign of {what} after {} s without faults:\n{}",
-            HEAL_TIMEOUT_US / MS / 1_000,
+            HEAL_TIMEOUT_US / MICROS_PER_MS / 1_000,
             nodes.join("\n")
         );
         Err(Violation::new("liveness", text))
     }
 
-    fn describe(&self, node: &super::node::Node) -> String {
+    fn describe_node(&self, node: &super::node::Node) -> String {
         let status = node.process.as_ref().map(|process| process.raft.status());
         let session = node.process.as_ref().map(|process| process.proposer.session);
         let applied = node.disk.machine.applied.id;
@@ -166,7 +166,7 @@ impl World {
     /// Removes wiped members, adds nodes that are not members, and restarts nodes that can no longer write.
     fn run_operator_repairs(&mut self) -> CheckResult {
         if let Some(leader) = self.leader()
-            && let Some(change) = self.needed_change(leader)
+            && let Some(change) = self.required_membership_change(leader)
         {
             let id = raft::ProposalId(u64::MAX);
             self.step(leader, raft::Input::Change { id, change })?;
@@ -193,9 +193,14 @@ impl World {
             goal
         });
         let keys = usize::from(self.plan.keys).min(KEYS_MAX);
-        let told = self.oracle.told.versions;
-        if told.iter().zip(goal).take(keys).any(|(told, goal)| *told < goal) {
-            let at = self.dice.below(self.nodes.len() as u64) as usize;
+        let reported = self.oracle.told.versions;
+        if reported
+            .iter()
+            .zip(goal)
+            .take(keys)
+            .any(|(reported, goal)| *reported < goal)
+        {
+            let at = self.dice.next_below(self.nodes.len() as u64) as usize;
             self.client_write(at)?;
             return Ok(false);
         }
@@ -205,15 +210,15 @@ impl World {
             return Ok(true);
         }
         for key in 0..keys {
-            let at = self.dice.below(self.nodes.len() as u64) as usize;
-            self.read(at, key as u8, 1)?;
+            let at = self.dice.next_below(self.nodes.len() as u64) as usize;
+            self.issue_reads(at, key as u8, 1)?;
         }
         Ok(false)
     }
 
     /// Returns whether there is a leader, the membership is not joint, and all members are running, caught up and not
     /// suspect.
-    fn settled(&mut self) -> Result<bool, Violation> {
+    fn is_cluster_settled(&mut self) -> Result<bool, Violation> {
         let Some(leader) = self.leader() else {
             return Ok(false);
         };
@@ -243,7 +248,7 @@ impl World {
         Ok(true)
     }
 
-    fn check_end(&self) -> CheckResult {
+    fn check_final_state(&self) -> CheckResult {
         for node in &self.nodes {
             acknowledged_writes::check(
                 &self.oracle.history,

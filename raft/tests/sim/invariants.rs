@@ -1,5 +1,5 @@
 //! Invariants that are checked after every step: one property per file, each with its source. They share only the
-//! member identifiers ([`Uid`]) and the error type ([`Violation`]).
+//! member identifiers ([`MemberUid`]) and the error type ([`Violation`]).
 
 pub(crate) mod acknowledged_writes;
 pub(crate) mod bounded_terms;
@@ -43,9 +43,9 @@ pub(crate) type CheckResult = Result<(), Violation>;
 
 /// Number of one incarnation of a member, so that a set of members fits into a `u64` bit set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Uid(pub(crate) u8);
+pub(crate) struct MemberUid(pub(crate) u8);
 
-impl Uid {
+impl MemberUid {
     pub(crate) fn bit(self) -> u64 {
         1 << self.0
     }
@@ -57,18 +57,18 @@ pub(crate) struct MemberRegistry(Vec<(NodeId, Incarnation)>);
 
 impl MemberRegistry {
     /// Returns the number of a member, which is assigned on the first call.
-    pub(crate) fn uid(&mut self, id: NodeId, incarnation: Incarnation) -> Uid {
+    pub(crate) fn uid(&mut self, id: NodeId, incarnation: Incarnation) -> MemberUid {
         let known = self.0.iter().position(|entry| *entry == (id, incarnation));
         let at = known.unwrap_or_else(|| {
             self.0.push((id, incarnation));
             self.0.len() - 1
         });
         assert!(at < 64, "more than 64 incarnations in one world");
-        Uid(at as u8)
+        MemberUid(at as u8)
     }
 
     /// Returns whether the member is in the bit set.
-    pub(crate) fn is_in(&self, member: &Member, set: u64) -> bool {
+    pub(crate) fn set_contains_member(&self, member: &Member, set: u64) -> bool {
         let at = self
             .0
             .iter()
@@ -78,7 +78,7 @@ impl MemberRegistry {
 
     /// Returns whether the set contains a majority of the voters (of both voter sets in a joint configuration).
     pub(crate) fn is_quorum(&self, configuration: &Configuration, set: u64) -> bool {
-        is_quorum(configuration, |member| self.is_in(member, set))
+        is_quorum(configuration, |member| self.set_contains_member(member, set))
     }
 }
 

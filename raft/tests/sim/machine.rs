@@ -13,7 +13,7 @@ use super::bug::SimBug;
 
 /// Number of results kept per session. The proposer uses the same window, so a pending operation is never below the
 /// watermark.
-pub(crate) const WINDOW: u64 = 16;
+pub(crate) const SESSION_WINDOW_SIZE: u64 = 16;
 
 /// Maximum number of keys.
 pub(crate) const KEYS_MAX: usize = 4;
@@ -84,7 +84,7 @@ impl Command {
 
 /// Result of applying an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum ApplyOutcome {
     /// A no-op.
     Nothing,
     /// The membership changed.
@@ -135,7 +135,7 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Applies the next entry.
-    pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<SimBug>) -> Outcome {
+    pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<SimBug>) -> ApplyOutcome {
         self.applied = LogBase {
             id: entry.id,
             checksum: entry.checksum,
@@ -144,17 +144,17 @@ impl Machine {
             .wrapping_mul(0x9E37_79B9_7F4A_7C15)
             .rotate_left(23);
         match entry.kind {
-            EntryKind::Noop => Outcome::Nothing,
+            EntryKind::Noop => ApplyOutcome::Nothing,
             EntryKind::Configuration => self.apply_configuration(&entry.payload),
             EntryKind::Command => match Command::decode(&entry.payload) {
-                Some(Command::Open(op)) => self.open(op),
+                Some(Command::Open(op)) => self.open_session(op),
                 Some(Command::Put { op, stamp, key }) => self.put(op, stamp, key, bug),
-                None => Outcome::Nothing,
+                None => ApplyOutcome::Nothing,
             },
         }
     }
 
-    fn apply_configuration(&mut self, payload: &[u8]) -> Outcome {
+    fn apply_configuration(&mut self, payload: &[u8]) -> ApplyOutcome {
         self.configuration = Arc::new(decode_configuration(payload));
         let members = &self.configuration.members;
         for (node, session) in &mut self.sessions {
@@ -163,13 +163,13 @@ impl Machine {
                 session.closed = true;
             }
         }
-        Outcome::Membership
+        ApplyOutcome::Membership
     }
 
-    fn open(&mut self, op: OpId) -> Outcome {
+    fn open_session(&mut self, op: OpId) -> ApplyOutcome {
         let session = self.sessions.entry(op.node).or_default();
         if (op.incarnation, op.boot) <= (session.incarnation, session.boot) {
-            return Outcome::OpenIgnored(op);
+            return ApplyOutcome::OpenIgnored(op);
         }
         *session = Session {
             incarnation: op.incarnation,
@@ -178,31 +178,31 @@ impl Machine {
             low: 0,
             seen: 0,
         };
-        Outcome::Opened(op)
+        ApplyOutcome::Opened(op)
     }
 
-    fn put(&mut self, op: OpId, stamp: u64, key: u8, bug: Option<SimBug>) -> Outcome {
+    fn put(&mut self, op: OpId, stamp: u64, key: u8, bug: Option<SimBug>) -> ApplyOutcome {
         if bug == Some(SimBug::NoDedup) {
             return self.write(op, stamp, key);
         }
         let Some(session) = self.sessions.get_mut(&op.node) else {
-            return Outcome::Unknown(op);
+            return ApplyOutcome::Unknown(op);
         };
         let current = (session.incarnation, session.boot) == (op.incarnation, op.boot) && !session.closed;
         if !current || op.counter < session.low {
             if bug == Some(SimBug::DedupByHighest) && current {
-                return Outcome::Duplicate(op);
+                return ApplyOutcome::Duplicate(op);
             }
-            return Outcome::Unknown(op);
+            return ApplyOutcome::Unknown(op);
         }
-        if op.counter >= session.low + WINDOW {
-            let low = op.counter + 1 - WINDOW;
+        if op.counter >= session.low + SESSION_WINDOW_SIZE {
+            let low = op.counter + 1 - SESSION_WINDOW_SIZE;
             session.seen = session.seen.checked_shr((low - session.low) as u32).unwrap_or(0);
             session.low = low;
         }
         let bit = 1u64 << (op.counter - session.low);
         if session.seen & bit != 0 {
-            return Outcome::Duplicate(op);
+            return ApplyOutcome::Duplicate(op);
         }
         session.seen |= bit;
         if bug == Some(SimBug::DedupByHighest) {
@@ -212,10 +212,10 @@ impl Machine {
         self.write(op, stamp, key)
     }
 
-    fn write(&mut self, op: OpId, stamp: u64, key: u8) -> Outcome {
+    fn write(&mut self, op: OpId, stamp: u64, key: u8) -> ApplyOutcome {
         let version = &mut self.versions[usize::from(key) % KEYS_MAX];
         *version += 1;
-        Outcome::Written {
+        ApplyOutcome::Written {
             op,
             stamp,
             key,

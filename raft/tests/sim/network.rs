@@ -49,7 +49,7 @@ impl Network {
     }
 
     /// Returns the arrival time of a message that is sent now.
-    pub(crate) fn arrival(
+    pub(crate) fn arrival_time(
         &mut self,
         plan: &Plan,
         dice: &mut SeededRng,
@@ -73,7 +73,7 @@ impl Network {
     }
 
     /// Cuts one direction.
-    pub(crate) fn cut(&mut self, from: usize, to: usize) {
+    pub(crate) fn cut_link(&mut self, from: usize, to: usize) {
         self.cut[from] |= 1 << to;
     }
 

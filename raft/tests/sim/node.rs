@@ -4,24 +4,24 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use raft::{
-    EntryKind, Incarnation, Index, NodeId, Proposal, ProposalId, Raft, ReadId, RoleKind, SnapshotMeta, Space,
-    Term,
+    DiskSpaceLevel, EntryKind, Incarnation, Index, NodeId, Proposal, ProposalId, Raft, ReadId, RoleKind,
+    SnapshotMeta, Term,
 };
 
 use super::disk::Disk;
-use super::invariants::Uid;
+use super::invariants::MemberUid;
 use super::invariants::configuration_safety::Memberships;
 use super::invariants::linearizable_reads::ClientObservations;
 use super::invariants::monotone_progress::Cursors;
-use super::invariants::suspects_do_not_count::Grants;
-use super::machine::{Command, OpId, WINDOW};
+use super::invariants::suspects_do_not_count::VoteGrants;
+use super::machine::{Command, OpId, SESSION_WINDOW_SIZE};
 use super::plan::NODES_MAX;
 
 /// A simulated node.
 pub(crate) struct Node {
     pub(crate) id: NodeId,
     pub(crate) incarnation: Incarnation,
-    pub(crate) uid: Uid,
+    pub(crate) uid: MemberUid,
     pub(crate) disk: Disk,
     /// A backup: an earlier copy of the entire data directory.
     pub(crate) copy: Option<Box<Disk>>,
@@ -48,7 +48,7 @@ pub(crate) struct Process {
     pub(crate) role: RoleKind,
     pub(crate) term: Term,
     pub(crate) leader: Option<NodeId>,
-    pub(crate) space: Space,
+    pub(crate) space: DiskSpaceLevel,
     pub(crate) memberships: Memberships,
     pub(crate) cursors: Cursors,
     /// Last index that the core has emitted for applying.
@@ -56,8 +56,8 @@ pub(crate) struct Process {
     pub(crate) apply_queue: VecDeque<raft::Entry>,
     pub(crate) apply_scheduled: bool,
     pub(crate) installing: Option<SnapshotMeta>,
-    pub(crate) votes: Grants,
-    pub(crate) pre_votes: Grants,
+    pub(crate) votes: VoteGrants,
+    pub(crate) pre_votes: VoteGrants,
     /// The term that results from a leader's `TimeoutNow`.
     pub(crate) asked: Option<Term>,
     /// Commit index when the node became the leader; `None` once its first commit was checked.
@@ -124,7 +124,7 @@ impl Proposer {
     }
 
     /// The proposal that opens the session.
-    pub(crate) fn open(&self) -> Proposal {
+    pub(crate) fn open_session_proposal(&self) -> Proposal {
         let payload = Command::Open(OpId {
             counter: 0,
             ..self.next
@@ -138,9 +138,9 @@ impl Proposer {
     }
 
     /// Creates the proposal for a new write, unless the window is full.
-    pub(crate) fn write(&mut self, stamp: u64, key: u8, bytes: usize, now: u64) -> Option<Proposal> {
+    pub(crate) fn write_proposal(&mut self, stamp: u64, key: u8, bytes: usize, now: u64) -> Option<Proposal> {
         let first = self.pending.keys().next().copied().unwrap_or(self.next.counter);
-        if self.next.counter >= first + WINDOW {
+        if self.next.counter >= first + SESSION_WINDOW_SIZE {
             return None;
         }
         let op = self.next;
@@ -161,7 +161,7 @@ impl Proposer {
     }
 
     /// Returns the writes that have been pending since before `then`, to be retried with their original IDs.
-    pub(crate) fn retry(&mut self, then: u64, now: u64) -> Vec<Proposal> {
+    pub(crate) fn retry_proposals(&mut self, then: u64, now: u64) -> Vec<Proposal> {
         let life = self.life;
         let late = self.pending.iter_mut().filter(|(_, write)| write.sent_us < then);
         late.map(|(counter, write)| {
@@ -177,7 +177,7 @@ impl Proposer {
     }
 
     /// The operation counter in a proposal ID, if the ID belongs to this process generation.
-    pub(crate) fn counter_of(&self, id: ProposalId) -> Option<u64> {
+    pub(crate) fn operation_counter(&self, id: ProposalId) -> Option<u64> {
         (id.0 >> 32 == self.life).then_some(id.0 & u64::from(u32::MAX))
     }
 
@@ -195,7 +195,7 @@ impl Node {
         self.process.is_some()
     }
 
-    pub(crate) fn leads(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.process
             .as_ref()
             .is_some_and(|process| process.role == RoleKind::Leader)
@@ -212,13 +212,13 @@ impl Node {
             process
                 .memberships
                 .effective()
-                .and_then(|known| known.incarnation_of(to)),
+                .and_then(|known| known.member_incarnation(to)),
             heard,
         ]
     }
 
     /// Returns whether the node has no data loss, detected or undetected.
-    pub(crate) fn is_clean(&self) -> bool {
+    pub(crate) fn has_intact_data(&self) -> bool {
         self.disk.mark.suspicion.is_none() && !self.disk.damaged
     }
 

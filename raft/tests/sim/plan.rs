@@ -7,7 +7,7 @@ use super::bug::SimBug;
 use super::rng::SeededRng;
 
 /// One millisecond in microseconds, the unit of virtual time.
-pub(crate) const MS: u64 = 1_000;
+pub(crate) const MICROS_PER_MS: u64 = 1_000;
 
 /// Maximum number of nodes in a simulation, including spare nodes.
 pub(crate) const NODES_MAX: usize = 7;
@@ -32,7 +32,7 @@ pub(crate) struct FaultWeights {
 
 /// Relative probability of each kind of client operation.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct WorkWeights {
+pub(crate) struct OperationWeights {
     pub(crate) write: u64,
     pub(crate) read: u64,
     pub(crate) change: u64,
@@ -81,7 +81,7 @@ pub(crate) struct Plan {
     pub(crate) payload_max: usize,
     pub(crate) keys: u8,
     pub(crate) client_every_us: u64,
-    pub(crate) work: WorkWeights,
+    pub(crate) work: OperationWeights,
     /// Mean time between two faults. With `None`, only the network and disk error rates apply.
     pub(crate) fault_every_us: Option<u64>,
     pub(crate) faults: FaultWeights,
@@ -99,13 +99,15 @@ impl Plan {
         let config = random_config(dice);
         let drift = dice.pick(&[0u64, 2, 10, 30]);
         let tick_us = (0..NODES_MAX)
-            .map(|_| 20 * MS + 200 * dice.below(drift + 1))
+            .map(|_| 20 * MICROS_PER_MS + 200 * dice.next_below(drift + 1))
             .collect();
         let calm_network = dice.one_in(3);
         let delay_min_us = dice.range(50, 500);
-        let delay_max_us = delay_min_us + dice.pick(&[200, MS, 5 * MS, 20 * MS]);
+        let delay_max_us =
+            delay_min_us + dice.pick(&[200, MICROS_PER_MS, 5 * MICROS_PER_MS, 20 * MICROS_PER_MS]);
         let sync_min_us = dice.range(50, 1_000);
-        let sync_max_us = sync_min_us + dice.pick(&[100, MS, 8 * MS, 40 * MS]);
+        let sync_max_us =
+            sync_min_us + dice.pick(&[100, MICROS_PER_MS, 8 * MICROS_PER_MS, 40 * MICROS_PER_MS]);
         Plan {
             voters,
             spares,
@@ -139,12 +141,12 @@ impl Plan {
             sync_fail_ppm: dice.pick(&[0, 0, 200, 2_000]),
             fold_max: dice.pick(&[1, 2, 8, 1_000]),
             mark_raise_ppm: dice.pick(&[20_000, 200_000, 1_000_000]),
-            apply_max_us: dice.pick(&[0, 0, MS, 30 * MS]),
+            apply_max_us: dice.pick(&[0, 0, MICROS_PER_MS, 30 * MICROS_PER_MS]),
             installs_long: dice.one_in(30),
             compact_every: dice.pick(&[0, 5, 10, 40, 40]),
             keys: dice.range(1, 4) as u8,
-            client_every_us: dice.pick(&[300, MS, 4 * MS, 40 * MS]),
-            work: WorkWeights {
+            client_every_us: dice.pick(&[300, MICROS_PER_MS, 4 * MICROS_PER_MS, 40 * MICROS_PER_MS]),
+            work: OperationWeights {
                 write: 100,
                 read: dice.pick(&[0, 20, 100]),
                 change: dice.pick(&[0, 1, 6]),
@@ -152,10 +154,10 @@ impl Plan {
             },
             fault_every_us: dice.pick(&[
                 None,
-                Some(60 * MS),
-                Some(120 * MS),
-                Some(200 * MS),
-                Some(600 * MS),
+                Some(60 * MICROS_PER_MS),
+                Some(120 * MICROS_PER_MS),
+                Some(200 * MICROS_PER_MS),
+                Some(600 * MICROS_PER_MS),
             ]),
             faults: random_fault_weights(dice),
             damage_max: dice.pick(&[1, 3, 12]),

@@ -13,18 +13,18 @@ impl SeededRng {
     }
 
     /// Returns 64 random bits.
-    pub(crate) fn bits(&mut self) -> u64 {
+    pub(crate) fn next_u64(&mut self) -> u64 {
         self.0.next_u64()
     }
 
     /// Returns a value below `bound`, which must not be 0. The modulo bias is negligible for the rates used here.
-    pub(crate) fn below(&mut self, bound: u64) -> u64 {
+    pub(crate) fn next_below(&mut self, bound: u64) -> u64 {
         self.0.next_u64() % bound
     }
 
     /// Returns a value in `low..=high`.
     pub(crate) fn range(&mut self, low: u64, high: u64) -> u64 {
-        low + self.below(high - low + 1)
+        low + self.next_below(high - low + 1)
     }
 
     /// Returns a size in `low..=high`.
@@ -34,22 +34,22 @@ impl SeededRng {
 
     /// Returns true with a probability of `ppm` parts per million.
     pub(crate) fn chance_ppm(&mut self, ppm: u32) -> bool {
-        ppm != 0 && self.below(1_000_000) < u64::from(ppm)
+        ppm != 0 && self.next_below(1_000_000) < u64::from(ppm)
     }
 
     /// Returns true with a probability of 1 in `n`.
     pub(crate) fn one_in(&mut self, n: u64) -> bool {
-        self.below(n) == 0
+        self.next_below(n) == 0
     }
 
     /// Returns a random element of `values`.
     pub(crate) fn pick<T: Copy>(&mut self, values: &[T]) -> T {
-        values[self.below(values.len() as u64) as usize]
+        values[self.next_below(values.len() as u64) as usize]
     }
 
     /// Returns a delay around `mean`: usually shorter, occasionally up to four times as long.
-    pub(crate) fn around(&mut self, mean: u64) -> u64 {
+    pub(crate) fn delay_with_mean(&mut self, mean: u64) -> u64 {
         let spread = if self.one_in(8) { 4 * mean } else { mean + mean / 2 };
-        1 + self.below(spread.max(1))
+        1 + self.next_below(spread.max(1))
     }
 }

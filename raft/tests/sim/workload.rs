@@ -5,16 +5,16 @@ use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, Re
 
 use super::bug::SimBug;
 use super::invariants::{CheckResult, is_quorum, linearizable_reads};
-use super::machine::Outcome;
+use super::machine::ApplyOutcome;
 use super::node::{PendingRead, SessionState};
-use super::plan::MS;
+use super::plan::MICROS_PER_MS;
 use super::world::World;
 
 /// Time after which a write without a response is retried.
-const RETRY_US: u64 = 150 * MS;
+const WRITE_RETRY_TIMEOUT_US: u64 = 150 * MICROS_PER_MS;
 
 /// Maximum number of pending reads per node. More would only slow down the run.
-const READS_MAX: usize = 64;
+const PENDING_READS_MAX: usize = 64;
 
 /// Proposal ID of membership changes and transfers. It belongs to no process generation.
 const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
@@ -22,18 +22,18 @@ const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
 impl World {
     /// Issues the next client operation.
     pub(crate) fn client_operation(&mut self) -> CheckResult {
-        let at = self.dice.below(self.nodes.len() as u64) as usize;
+        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
         let work = self.plan.work.clone();
         let total = work.write + work.read + work.change + work.transfer;
-        let draw = self.dice.below(total);
+        let draw = self.dice.next_below(total);
         if self.healing || draw < work.write {
             self.client_write(at)
         } else if draw < work.write + work.read {
             self.client_read(at)
         } else if draw < work.write + work.read + work.change {
-            self.operator_change()
+            self.request_membership_change()
         } else {
-            self.operator_transfer()
+            self.request_leadership_transfer()
         }
     }
 
@@ -48,7 +48,7 @@ impl World {
         if !self.is_reachable(at) {
             return Ok(());
         }
-        let key = self.dice.below(u64::from(self.plan.keys)) as u8;
+        let key = self.dice.next_below(u64::from(self.plan.keys)) as u8;
         let bytes = self.dice.size(0, self.plan.payload_max);
         let (now, stamp) = (self.now, self.stamps);
         let Some(process) = &mut self.nodes[at].process else {
@@ -64,14 +64,14 @@ impl World {
                 }
             }
             SessionState::Opening { asked_us } => {
-                if asked_us.is_some_and(|asked| asked + RETRY_US > now) {
+                if asked_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
                     return Ok(());
                 }
                 process.proposer.session = SessionState::Opening { asked_us: Some(now) };
-                let open = process.proposer.open();
+                let open = process.proposer.open_session_proposal();
                 self.step(at, Input::Propose(vec![open]))
             }
-            SessionState::Open => match process.proposer.write(stamp, key, bytes, now) {
+            SessionState::Open => match process.proposer.write_proposal(stamp, key, bytes, now) {
                 Some(proposal) => {
                     self.stamps += 1;
                     self.step(at, Input::Propose(vec![proposal]))
@@ -83,7 +83,7 @@ impl World {
 
     /// Retries writes that have timed out.
     pub(crate) fn retry_writes(&mut self, at: usize) -> CheckResult {
-        let Some(then) = self.now.checked_sub(RETRY_US) else {
+        let Some(then) = self.now.checked_sub(WRITE_RETRY_TIMEOUT_US) else {
             return Ok(());
         };
         let now = self.now;
@@ -93,7 +93,7 @@ impl World {
         if process.proposer.pending.is_empty() {
             return Ok(());
         }
-        let proposals = process.proposer.retry(then, now);
+        let proposals = process.proposer.retry_proposals(then, now);
         if proposals.is_empty() {
             return Ok(());
         }
@@ -111,7 +111,7 @@ impl World {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
-        let Some(counter) = process.proposer.counter_of(outcome.id) else {
+        let Some(counter) = process.proposer.operation_counter(outcome.id) else {
             return Ok(());
         };
         let Some(write) = process.proposer.pending.get(&counter) else {
@@ -129,20 +129,25 @@ impl World {
     }
 
     /// Handles an entry applied on this node, and responds to the operations that this node proposed.
-    pub(crate) fn operation_applied(&mut self, at: usize, index: Index, outcome: Outcome) -> CheckResult {
+    pub(crate) fn on_operation_applied(
+        &mut self,
+        at: usize,
+        index: Index,
+        outcome: ApplyOutcome,
+    ) -> CheckResult {
         let node = &mut self.nodes[at];
         let Some(process) = &mut node.process else {
             return Ok(());
         };
         let proposer = &mut process.proposer;
         let op = match outcome {
-            Outcome::Written { op, .. } | Outcome::Duplicate(op) | Outcome::Unknown(op) => op,
-            Outcome::Opened(op) | Outcome::OpenIgnored(op) => {
+            ApplyOutcome::Written { op, .. } | ApplyOutcome::Duplicate(op) | ApplyOutcome::Unknown(op) => op,
+            ApplyOutcome::Opened(op) | ApplyOutcome::OpenIgnored(op) => {
                 let own = (op.node, op.incarnation, op.boot)
                     == (proposer.next.node, proposer.next.incarnation, proposer.next.boot);
                 let opening = matches!(proposer.session, SessionState::Opening { .. });
                 if own && opening {
-                    let open = matches!(outcome, Outcome::Opened(_));
+                    let open = matches!(outcome, ApplyOutcome::Opened(_));
                     proposer.session = if open {
                         SessionState::Open
                     } else {
@@ -151,7 +156,7 @@ impl World {
                 }
                 return Ok(());
             }
-            Outcome::Nothing | Outcome::Membership => return Ok(()),
+            ApplyOutcome::Nothing | ApplyOutcome::Membership => return Ok(()),
         };
         if (op.node, op.incarnation, op.boot)
             != (proposer.next.node, proposer.next.incarnation, proposer.next.boot)
@@ -162,12 +167,12 @@ impl World {
             return Ok(());
         };
         match outcome {
-            Outcome::Unknown(_) => {
+            ApplyOutcome::Unknown(_) => {
                 self.counters.unknowns += 1;
                 proposer.session = SessionState::Closed;
                 return Ok(());
             }
-            Outcome::Written { key, version, .. } => self.oracle.told.observe_version(key, version),
+            ApplyOutcome::Written { key, version, .. } => self.oracle.told.observe_version(key, version),
             _ => {}
         }
         self.counters.writes_acked += 1;
@@ -191,17 +196,17 @@ impl World {
 
     /// A linearizable read of a random key on this node.
     pub(crate) fn client_read(&mut self, at: usize) -> CheckResult {
-        let key = self.dice.below(u64::from(self.plan.keys)) as u8;
+        let key = self.dice.next_below(u64::from(self.plan.keys)) as u8;
         let batch = if self.dice.one_in(4) {
             self.dice.range(2, 4)
         } else {
             1
         };
-        self.read(at, key, batch)
+        self.issue_reads(at, key, batch)
     }
 
     /// Issues a batch of reads of one key on this node.
-    pub(crate) fn read(&mut self, at: usize, key: u8, batch: u64) -> CheckResult {
+    pub(crate) fn issue_reads(&mut self, at: usize, key: u8, batch: u64) -> CheckResult {
         if !self.is_reachable(at) {
             return Ok(());
         }
@@ -209,8 +214,8 @@ impl World {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
-        if process.reads.len() > READS_MAX {
-            process.reads.drain(..READS_MAX / 2);
+        if process.reads.len() > PENDING_READS_MAX {
+            process.reads.drain(..PENDING_READS_MAX / 2);
         }
         let mut ids = Vec::new();
         for _ in 0..batch {
@@ -242,7 +247,7 @@ impl World {
                 Ok(())
             }
             Ok(index) => {
-                linearizable_reads::index(&process.reads[place].before, index)?;
+                linearizable_reads::check_read_index(&process.reads[place].before, index)?;
                 process.reads[place].index = Some(index);
                 self.serve_reads(at)
             }
@@ -278,16 +283,18 @@ impl World {
 
     /// Requests a membership change from the leader: the one that a wiped node needs, or else a random one that keeps a
     /// quorum of intact voters.
-    pub(crate) fn operator_change(&mut self) -> CheckResult {
+    pub(crate) fn request_membership_change(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
-        let change = self.needed_change(leader).or_else(|| self.random_change(leader));
+        let change = self
+            .required_membership_change(leader)
+            .or_else(|| self.random_change(leader));
         let Some(change) = change else { return Ok(()) };
         if self.trace {
             self.print_trace(&format!("operator asks n{}: {change:?}", leader + 1));
         }
-        self.changing_until = self.now + 500 * MS;
+        self.changing_until = self.now + 500 * MICROS_PER_MS;
         self.step(
             leader,
             Input::Change {
@@ -298,12 +305,12 @@ impl World {
     }
 
     /// Returns a change that removes a wiped member, or adds a node that is not a member.
-    pub(crate) fn needed_change(&mut self, leader: usize) -> Option<Change> {
+    pub(crate) fn required_membership_change(&mut self, leader: usize) -> Option<Change> {
         let process = self.nodes[leader].process.as_ref()?;
         let configuration = process.memberships.effective()?.clone();
         let gone = self.nodes.iter().find(|node| {
             configuration
-                .incarnation_of(node.id)
+                .member_incarnation(node.id)
                 .is_some_and(|incarnation| incarnation != node.incarnation)
         });
         if let Some(node) = gone {
@@ -322,7 +329,7 @@ impl World {
     }
 
     fn random_change(&mut self, leader: usize) -> Option<Change> {
-        let at = self.dice.below(self.nodes.len() as u64) as usize;
+        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
         if self.dice.one_in(3) {
             let mut member = self.nodes[at].member();
             member.address = format!("n{}:{}", member.id, self.dice.range(1, 9));
@@ -337,15 +344,15 @@ impl World {
         let mut after = (*configuration).clone();
         after.voters.remove(&self.nodes[at].id);
         let keeps_quorum =
-            !after.voters.is_empty() && is_quorum(&after, |member| self.is_clean_member(member));
+            !after.voters.is_empty() && is_quorum(&after, |member| self.member_has_intact_data(member));
         keeps_quorum.then(|| Change::Remove(self.nodes[at].id))
     }
 
-    fn operator_transfer(&mut self) -> CheckResult {
+    fn request_leadership_transfer(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
-        let at = self.dice.below(self.nodes.len() as u64);
+        let at = self.dice.next_below(self.nodes.len() as u64);
         let to = if self.dice.one_in(3) {
             None
         } else {
@@ -364,8 +371,10 @@ impl World {
     }
 
     /// Returns whether the member is the current incarnation of a node and has lost no data.
-    pub(crate) fn is_clean_member(&self, member: &raft::Member) -> bool {
+    pub(crate) fn member_has_intact_data(&self, member: &raft::Member) -> bool {
         let node = &self.nodes[member.id.0 as usize - 1];
-        node.incarnation == member.incarnation && node.is_clean() && node.disk.has_regained_lost_entries()
+        node.incarnation == member.incarnation
+            && node.has_intact_data()
+            && node.disk.has_regained_lost_entries()
     }
 }

@@ -12,13 +12,13 @@ use super::counters::Counters;
 use super::disk::Disk;
 use super::invariants::configuration_safety::Memberships;
 use super::invariants::monotone_progress::Cursors;
-use super::invariants::suspects_do_not_count::Grants;
+use super::invariants::suspects_do_not_count::VoteGrants;
 use super::invariants::{CheckResult, deferrable_ticks, justified_suspicion};
 use super::machine::{KEYS_MAX, OpId};
 use super::network::Network;
 use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;
-use super::plan::{MS, NODES_MAX, Plan};
+use super::plan::{MICROS_PER_MS, NODES_MAX, Plan};
 use super::rng::SeededRng;
 
 /// A scheduled event. Events of a process carry its generation (`life`).
@@ -68,29 +68,29 @@ pub(crate) enum SimEvent {
     Mend,
 }
 
-struct Scheduled {
+struct ScheduledEvent {
     at: u64,
     /// Sequence number that orders events scheduled for the same time.
     order: u64,
     event: SimEvent,
 }
 
-impl PartialEq for Scheduled {
-    fn eq(&self, other: &Scheduled) -> bool {
+impl PartialEq for ScheduledEvent {
+    fn eq(&self, other: &ScheduledEvent) -> bool {
         (self.at, self.order) == (other.at, other.order)
     }
 }
 
-impl Eq for Scheduled {}
+impl Eq for ScheduledEvent {}
 
-impl PartialOrd for Scheduled {
-    fn partial_cmp(&self, other: &Scheduled) -> Option<std::cmp::Ordering> {
+impl PartialOrd for ScheduledEvent {
+    fn partial_cmp(&self, other: &ScheduledEvent) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Scheduled {
-    fn cmp(&self, other: &Scheduled) -> std::cmp::Ordering {
+impl Ord for ScheduledEvent {
+    fn cmp(&self, other: &ScheduledEvent) -> std::cmp::Ordering {
         (self.at, self.order).cmp(&(other.at, other.order))
     }
 }
@@ -117,7 +117,7 @@ pub(crate) struct World {
     pub(crate) dice: SeededRng,
     /// Virtual time since the start, in microseconds.
     pub(crate) now: u64,
-    queue: BinaryHeap<Reverse<Scheduled>>,
+    queue: BinaryHeap<Reverse<ScheduledEvent>>,
     order: u64,
     pub(crate) nodes: Vec<Node>,
     pub(crate) net: Network,
@@ -221,7 +221,7 @@ impl World {
         let entry = bootstrap_entry(&founding);
         self.oracle.logs.record_append(&entry)?;
         for at in 0..self.plan.voters {
-            self.nodes[at].disk = Disk::bootstrapped(&entry, self.plan.bug);
+            self.nodes[at].disk = Disk::for_bootstrap_node(&entry, self.plan.bug);
         }
         for at in 0..total {
             self.start(at)?;
@@ -243,7 +243,7 @@ impl World {
 
     pub(crate) fn schedule_at(&mut self, at: u64, event: SimEvent) {
         self.order += 1;
-        self.queue.push(Reverse(Scheduled {
+        self.queue.push(Reverse(ScheduledEvent {
             at,
             order: self.order,
             event,
@@ -251,15 +251,15 @@ impl World {
     }
 
     /// Processes the next event.
-    pub(crate) fn advance(&mut self) -> CheckResult {
+    pub(crate) fn process_next_event(&mut self) -> CheckResult {
         let Reverse(scheduled) = self.queue.pop().expect("ticks and clients never end");
         self.now = scheduled.at;
         match scheduled.event {
-            SimEvent::Deliver(slot) => self.deliver(slot),
+            SimEvent::Deliver(slot) => self.deliver_message(slot),
             SimEvent::Client => {
                 self.counters.steps += 1;
                 let mean = self.plan.client_every_us;
-                let delay = self.dice.around(mean);
+                let delay = self.dice.delay_with_mean(mean);
                 self.schedule(delay, SimEvent::Client);
                 if self.quiet {
                     Ok(())
@@ -273,9 +273,9 @@ impl World {
                 }
                 self.counters.steps += 1;
                 let mean = self.plan.fault_every_us.expect("a world with faults");
-                let delay = self.dice.around(mean);
+                let delay = self.dice.delay_with_mean(mean);
                 self.schedule(delay, SimEvent::Fault);
-                self.fault()
+                self.inject_fault()
             }
             SimEvent::Mend => {
                 self.net.heal_links();
@@ -312,17 +312,17 @@ impl World {
             SimEvent::Tick { .. } => self.tick(node, life),
             SimEvent::Synced { .. } => {
                 self.counters.steps += 1;
-                self.synced(node)
+                self.on_sync_completed(node)
             }
             SimEvent::Loaded { load, .. } => {
                 self.counters.steps += 1;
-                self.loaded(node, *load)
+                self.on_disk_read_completed(node, *load)
             }
-            SimEvent::Apply { .. } => self.apply_due(node),
+            SimEvent::Apply { .. } => self.on_apply_timer(node),
             SimEvent::MakeSnapshot { at_least, .. } => self.create_snapshot(node, at_least),
-            SimEvent::Install { .. } => self.install(node),
+            SimEvent::Install { .. } => self.install_snapshot(node),
             SimEvent::Exit { .. } => self.stop(node, false),
-            SimEvent::SpaceReturns { .. } => self.set_space(node, raft::Space::Ample),
+            SimEvent::SpaceReturns { .. } => self.set_space(node, raft::DiskSpaceLevel::Ample),
             _ => unreachable!("matched above"),
         }
     }
@@ -340,7 +340,7 @@ impl World {
         self.step(at, Input::Tick)
     }
 
-    fn deliver(&mut self, slot: u32) -> CheckResult {
+    fn deliver_message(&mut self, slot: u32) -> CheckResult {
         let envelope = self.net.take(slot);
         let to = envelope.to;
         if self.nodes[to].paused_until > self.now && self.nodes[to].is_up() {
@@ -353,7 +353,7 @@ impl World {
         let mut meant = envelope.meant.into_iter().flatten().peekable();
         let other = meant.peek().is_some() && meant.all(|meant| meant != node.incarnation);
         if !node.is_up() || other || self.net.is_cut(envelope.from, to) {
-            return self.lose(envelope.from, to);
+            return self.drop_message(envelope.from, to);
         }
         self.counters.steps += 1;
         self.record_grants(to, &envelope.message);
@@ -371,12 +371,12 @@ impl World {
     }
 
     /// Drops a message, and possibly notifies the sender.
-    pub(crate) fn lose(&mut self, from: usize, to: usize) -> CheckResult {
+    pub(crate) fn drop_message(&mut self, from: usize, to: usize) -> CheckResult {
         self.counters.dropped += 1;
-        let told = self.nodes[from].is_up()
+        let reported = self.nodes[from].is_up()
             && self.nodes[from].paused_until <= self.now
             && self.dice.chance_ppm(self.plan.unreachable_ppm);
-        if told {
+        if reported {
             self.step(from, Input::Unreachable(NodeId(to as u64 + 1)))
         } else {
             Ok(())
@@ -393,10 +393,10 @@ impl World {
         process.heard[sender.id.0 as usize] = Some(sender.incarnation);
         match &message.body {
             Body::VoteReply(reply) if reply.granted && sender.suspicion.is_none() => {
-                process.votes.granted(reply.term, uid);
+                process.votes.record_grant(reply.term, uid);
             }
             Body::PreVoteReply(reply) if reply.granted && sender.suspicion.is_none() => {
-                process.pre_votes.granted(reply.term, uid);
+                process.pre_votes.record_grant(reply.term, uid);
             }
             Body::TimeoutNow => process.asked = Some(message.term.max(process.term).next()),
             _ => {}
@@ -409,8 +409,8 @@ impl World {
     pub(crate) fn start(&mut self, at: usize) -> CheckResult {
         self.lives += 1;
         let life = self.lives;
-        let seed = self.dice.bits();
-        let phase = self.dice.below(self.plan.tick_us[at]);
+        let seed = self.dice.next_u64();
+        let phase = self.dice.next_below(self.plan.tick_us[at]);
         let node = &mut self.nodes[at];
         node.disk.renews_suspicion = self.plan.renews_suspicion;
         node.starting = false;
@@ -419,14 +419,14 @@ impl World {
         }
         let opened = node.disk.open(node.id, node.incarnation);
         if opened.newly_suspect {
-            node.lost_at = self.oracle.history.last();
+            node.lost_at = self.oracle.history.last_index();
         }
         if opened.newly_suspect {
             self.counters.suspicions_raised += 1;
         }
         justified_suspicion::check(node.id, &node.disk, opened.newly_suspect)?;
         self.oracle.history.check_loaded_state(&node.disk.machine)?;
-        if node.is_clean() {
+        if node.has_intact_data() {
             for entry in &node.disk.log.entries {
                 self.oracle.logs.record_durable(entry, node.uid);
             }
@@ -439,7 +439,7 @@ impl World {
             counter: 0,
         };
         let (memberships, applied) = (
-            Memberships::recovered(&recovered.configurations),
+            Memberships::from_recovered(&recovered.configurations),
             recovered.applied,
         );
         let term = recovered.hard_state.term;
@@ -452,15 +452,15 @@ impl World {
             role: RoleKind::Learner,
             term,
             leader: None,
-            space: raft::Space::Ample,
+            space: raft::DiskSpaceLevel::Ample,
             memberships,
-            cursors: Cursors::starting(term),
+            cursors: Cursors::at_startup(term),
             given: applied,
             apply_queue: Default::default(),
             apply_scheduled: false,
             installing: None,
-            votes: Grants::default(),
-            pre_votes: Grants::default(),
+            votes: VoteGrants::default(),
+            pre_votes: VoteGrants::default(),
             asked: None,
             commit_at_election: None,
             compacted: applied.0,
@@ -480,7 +480,7 @@ impl World {
             self.print_trace(&format!("n{} starts: {status:?}", at + 1));
         }
         self.schedule(phase, SimEvent::Tick { node: at, life });
-        self.drain(at)
+        self.drain_effects(at)
     }
 
     /// Stops the process and schedules a restart. With `power`, unsynced data is lost.
@@ -493,9 +493,9 @@ impl World {
         if !self.nodes[at].starting {
             self.nodes[at].starting = true;
             let delay = if self.healing {
-                MS
+                MICROS_PER_MS
             } else {
-                self.dice.around(60 * MS)
+                self.dice.delay_with_mean(60 * MICROS_PER_MS)
             };
             self.schedule(delay, SimEvent::Start { node: at });
         }
@@ -522,7 +522,7 @@ impl World {
 
     /// The leader with the highest term.
     pub(crate) fn leader(&self) -> Option<usize> {
-        let leaders = (0..self.nodes.len()).filter(|at| self.nodes[*at].leads());
+        let leaders = (0..self.nodes.len()).filter(|at| self.nodes[*at].is_leader());
         leaders.max_by_key(|at| self.nodes[*at].process.as_ref().map(|process| process.term))
     }
 

@@ -16,18 +16,18 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::naming::NamingClientState;
-use crate::grpc::dispatch::{Call, Failure, Row, rows};
-use crate::service::ai::skills::key;
-use crate::service::ai::{self, AgentRelease, Audience, McpRelease, McpReleaseMode};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::service::ai::skills::resource_key;
+use crate::service::ai::{self, AgentRelease, McpClientKind, McpRelease, McpReleaseMode};
 use crate::service::naming::NewInstance;
 use domain::access::Action;
 use domain::ai::agent::Endpoint as AgentEndpoint;
 use domain::ai::resource::Kind;
-use domain::ai::{Object, mcp, text};
+use domain::ai::{Object, mcp, string_field};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::Instance;
 
-pub(super) const ROWS: &[Row] = rows! {
+pub(super) const ROWS: &[HandlerEntry] = rows! {
     QueryMcpServerRequest => QueryMcpServerResponse: query_mcp;
     ReleaseMcpServerRequest => ReleaseMcpServerResponse: release_mcp;
     McpServerEndpointRequest => McpServerEndpointResponse: mcp_endpoint;
@@ -41,13 +41,13 @@ pub(super) const ROWS: &[Row] = rows! {
 /// Maximum number of endpoints in a batch.
 const ENDPOINTS_MAX: usize = 1_000;
 
-fn given<'t>(text: &'t Option<Text<'_>>) -> Option<&'t str> {
+fn non_blank_value<'t>(text: &'t Option<Text<'_>>) -> Option<&'t str> {
     text.as_deref().map(str::trim).filter(|text| !text.is_empty())
 }
 
-fn named<'t>(parameter: &str, text: &'t str) -> Result<&'t str, Failure> {
+fn require_non_blank<'t>(parameter: &str, text: &'t str) -> Result<&'t str, Failure> {
     match text.trim() {
-        "" => Err(Failure::parameter(format!(
+        "" => Err(Failure::invalid_parameter(format!(
             "parameter `{parameter}` can't be empty or null"
         ))),
         _ => Ok(text),
@@ -55,24 +55,24 @@ fn named<'t>(parameter: &str, text: &'t str) -> Result<&'t str, Failure> {
 }
 
 /// Wraps JSON from the service layer as a response field.
-fn json(text: String) -> Result<Json<'static>, Failure> {
+fn to_json_field(text: String) -> Result<Json<'static>, Failure> {
     let value = RawValue::from_string(text);
     let value = value.map_err(|error| engine::error::Error::Internal(error.to_string()))?;
     Ok(Json(Some(Cow::Owned(value))))
 }
 
-fn object(parameter: &'static str, json: &Json<'_>) -> Result<Object, Failure> {
+fn parse_json_object(parameter: &'static str, json: &Json<'_>) -> Result<Object, Failure> {
     let Some(value) = &json.0 else {
-        return Err(Failure::parameter(format!(
+        return Err(Failure::invalid_parameter(format!(
             "parameter `{parameter}` can't be empty or null"
         )));
     };
-    Ok(ai::object(parameter, value.get())?)
+    Ok(ai::parse_json_object(parameter, value.get())?)
 }
 
 /// Checks that this node has caught up. A lagging node would return "not found" for resources that it has not
 /// replicated yet.
-async fn ready_to_read(call: &Call) -> Result<(), Failure> {
+async fn ensure_ready_to_read(call: &Call) -> Result<(), Failure> {
     call.services().ai.wait_until_ready().await?;
     Ok(call.services().cluster.readiness.check_not_lagging()?)
 }
@@ -81,19 +81,22 @@ async fn query_mcp<'a>(
     call: &'a Call,
     request: QueryMcpServerRequest<'a>,
 ) -> Result<QueryMcpServerResponse<'a>, Failure> {
-    ready_to_read(call).await?;
-    let namespace = ai::namespace(Some(&request.namespace))?;
-    let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
+    ensure_ready_to_read(call).await?;
+    let namespace = ai::parse_namespace(Some(&request.namespace))?;
+    let (name, version) = (
+        require_non_blank("mcpName", &request.name)?,
+        non_blank_value(&request.version),
+    );
     let servers = &call.services().ai.mcp;
-    let found = servers.server(
+    let found = servers.server_json(
         &namespace,
         name,
         version,
-        Audience::Clients,
-        &call.observed_caller(),
+        McpClientKind::Clients,
+        &call.caller_recording_denials(),
     )?;
-    let server = match found.large_bytes() {
-        None => json(found.render()?)?,
+    let server = match found.size_if_large() {
+        None => to_json_field(found.render()?)?,
         Some(bytes) => {
             let slot = call
                 .services()
@@ -103,7 +106,7 @@ async fn query_mcp<'a>(
                 .await?;
             let rendered = tokio::task::spawn_blocking(move || {
                 let _slot = slot;
-                json(found.render()?)
+                to_json_field(found.render()?)
             });
             rendered
                 .await
@@ -121,16 +124,16 @@ async fn release_mcp<'a>(
     request: ReleaseMcpServerRequest<'a>,
 ) -> Result<ReleaseMcpServerResponse<'a>, Failure> {
     let raw = |name, json: &Json<'_>| match &json.0 {
-        Some(value) => ai::raw_object(name, value.get()),
+        Some(value) => ai::parse_raw_json_object(name, value.get()),
         None => Ok(None),
     };
     let release = McpRelease {
-        namespace: ai::namespace(Some(&request.namespace))?,
-        server: object("serverSpecification", &request.server)?,
+        namespace: ai::parse_namespace(Some(&request.namespace))?,
+        server: parse_json_object("serverSpecification", &request.server)?,
         tools: raw("toolSpecification", &request.tools)?,
         resources: raw("resourceSpecification", &request.resources)?,
         endpoint: match &request.endpoint.0 {
-            Some(value) => Some(ai::object("endpointSpecification", value.get())?),
+            Some(value) => Some(ai::parse_json_object("endpointSpecification", value.get())?),
             None => None,
         },
     };
@@ -139,10 +142,10 @@ async fn release_mcp<'a>(
     } else {
         McpReleaseMode::Version
     };
-    let (servers, caller) = (&call.services().ai.mcp, call.observed_caller());
+    let (servers, caller) = (&call.services().ai.mcp, call.caller_recording_denials());
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
     Ok(ReleaseMcpServerResponse {
-        id: text(&stored, "id").map(|id| id.to_owned().into()),
+        id: string_field(&stored, "id").map(|id| id.to_owned().into()),
         ..ReleaseMcpServerResponse::ok()
     })
 }
@@ -155,11 +158,11 @@ enum EndpointOperation {
 }
 
 impl EndpointOperation {
-    fn read(kind: &str) -> Result<EndpointOperation, Failure> {
+    fn parse(kind: &str) -> Result<EndpointOperation, Failure> {
         match kind {
             "registerEndpoint" => Ok(EndpointOperation::Register),
             "deregisterEndpoint" => Ok(EndpointOperation::Deregister),
-            other => Err(Failure::parameter(format!(
+            other => Err(Failure::invalid_parameter(format!(
                 "parameter `type` should be registerEndpoint or deregisterEndpoint, not {other}"
             ))),
         }
@@ -171,11 +174,14 @@ async fn mcp_endpoint<'a>(
     request: McpServerEndpointRequest<'a>,
 ) -> Result<McpServerEndpointResponse<'a>, Failure> {
     call.services().ai.wait_until_ready().await?;
-    let wish = EndpointOperation::read(&request.kind)?;
-    let namespace = ai::namespace(Some(&request.namespace))?;
-    let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
-    let metadata = version.map(|version| (mcp::INSTANCE_VERSION.to_owned(), version.to_owned()));
-    let instance = instance(
+    let wish = EndpointOperation::parse(&request.kind)?;
+    let namespace = ai::parse_namespace(Some(&request.namespace))?;
+    let (name, version) = (
+        require_non_blank("mcpName", &request.name)?,
+        non_blank_value(&request.version),
+    );
+    let metadata = version.map(|version| (mcp::INSTANCE_VERSION_KEY.to_owned(), version.to_owned()));
+    let instance = endpoint_instance(
         call,
         &request.address,
         i64::from(request.port),
@@ -183,9 +189,9 @@ async fn mcp_endpoint<'a>(
     )?;
     if (wish, version) == (EndpointOperation::Deregister, None) {
         // Clients send no version when they deregister, and the latest version may have changed since they registered.
-        let client = &NamingClientState::of(call)?.client;
-        let registered = client.registered();
-        for service in call.services().ai.mcp.services(&namespace, name)? {
+        let client = &NamingClientState::get_or_create(call)?.client;
+        let registered = client.registered_services();
+        for service in call.services().ai.mcp.registration_services(&namespace, name)? {
             if registered.contains(&service) {
                 client.deregister(&service, instance.0.clone());
             }
@@ -195,9 +201,9 @@ async fn mcp_endpoint<'a>(
             &namespace,
             name,
             version,
-            &call.observed_caller(),
+            &call.caller_recording_denials(),
         )?;
-        change(call, &service, wish, instance)?;
+        apply_endpoint_operation(call, &service, wish, instance)?;
     }
     Ok(McpServerEndpointResponse {
         kind: request.kind,
@@ -205,33 +211,33 @@ async fn mcp_endpoint<'a>(
     })
 }
 
-fn instance(
+fn endpoint_instance(
     call: &Call,
     address: &str,
     port: i64,
     metadata: Vec<(String, String)>,
 ) -> Result<(Endpoint, Instance, bool), Failure> {
-    let wrong = |_| Failure::parameter(format!("parameter `port` is illegal: {port}"));
+    let wrong = |_| Failure::invalid_parameter(format!("parameter `port` is illegal: {port}"));
     let metadata = metadata
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_str()));
     let new = NewInstance {
-        ip: named("address", address)?.into(),
+        ip: require_non_blank("address", address)?.into(),
         port: u16::try_from(port).map_err(wrong)?,
         metadata: metadata.collect(),
         ..NewInstance::default()
     };
-    let (endpoint, instance) = new.check(call.services().naming.registry.metadata_max())?;
+    let (endpoint, instance) = new.check(call.services().naming.registry.metadata_length_max())?;
     Ok((endpoint, instance, true))
 }
 
-fn change(
+fn apply_endpoint_operation(
     call: &Call,
     service: &ServiceKey,
     wish: EndpointOperation,
     instance: (Endpoint, Instance, bool),
 ) -> Result<(), Failure> {
-    let client = &NamingClientState::of(call)?.client;
+    let client = &NamingClientState::get_or_create(call)?.client;
     match wish {
         EndpointOperation::Register => client.register(service, vec![instance])?,
         EndpointOperation::Deregister => client.deregister(service, instance.0),
@@ -243,17 +249,17 @@ async fn query_agent<'a>(
     call: &'a Call,
     request: QueryAgentCardRequest<'a>,
 ) -> Result<QueryAgentCardResponse<'a>, Failure> {
-    ready_to_read(call).await?;
-    let namespace = ai::namespace(Some(&request.namespace))?;
+    ensure_ready_to_read(call).await?;
+    let namespace = ai::parse_namespace(Some(&request.namespace))?;
     let card = call.services().ai.agents.card(
         &namespace,
-        named("agentName", &request.name)?,
-        given(&request.version),
-        given(&request.registration_type),
-        &call.observed_caller(),
+        require_non_blank("agentName", &request.name)?,
+        non_blank_value(&request.version),
+        non_blank_value(&request.registration_type),
+        &call.caller_recording_denials(),
     )?;
     Ok(QueryAgentCardResponse {
-        card: json(Value::Object(card).to_string())?,
+        card: to_json_field(Value::Object(card).to_string())?,
         ..QueryAgentCardResponse::ok()
     })
 }
@@ -263,46 +269,52 @@ async fn release_agent<'a>(
     request: ReleaseAgentCardRequest<'a>,
 ) -> Result<ReleaseAgentCardResponse<'a>, Failure> {
     let release = AgentRelease {
-        namespace: ai::namespace(Some(&request.namespace))?,
-        card: object("agentCard", &request.card)?,
-        registration_type: given(&request.registration_type).unwrap_or_default().to_owned(),
+        namespace: ai::parse_namespace(Some(&request.namespace))?,
+        card: parse_json_object("agentCard", &request.card)?,
+        registration_type: non_blank_value(&request.registration_type)
+            .unwrap_or_default()
+            .to_owned(),
         as_latest: request.as_latest,
         is_by_client: true,
     };
     call.services()
         .ai
         .agents
-        .release(&release, &call.observed_caller())
+        .release(&release, &call.caller_recording_denials())
         .await?;
     Ok(ReleaseAgentCardResponse::ok())
 }
 
 /// Version and instance of an agent endpoint.
 fn agent_instance(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
-    let missing =
-        |name: &str| Failure::parameter(format!("parameter `endpoint.{name}` can't be empty or null"));
-    let version = text(sent, "version").ok_or_else(|| missing("version"))?;
-    let address = text(sent, "address").ok_or_else(|| missing("address"))?;
+    let missing = |name: &str| {
+        Failure::invalid_parameter(format!("parameter `endpoint.{name}` can't be empty or null"))
+    };
+    let version = string_field(sent, "version").ok_or_else(|| missing("version"))?;
+    let address = string_field(sent, "address").ok_or_else(|| missing("address"))?;
     let port = sent.get("port").and_then(Value::as_i64).unwrap_or(-1);
-    let metadata = AgentEndpoint::metadata_of(sent);
-    Ok((version.to_owned(), instance(call, address, port, metadata)?))
+    let metadata = AgentEndpoint::build_instance_metadata(sent);
+    Ok((
+        version.to_owned(),
+        endpoint_instance(call, address, port, metadata)?,
+    ))
 }
 
 async fn agent_endpoint<'a>(
     call: &'a Call,
     request: AgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
-    let wish = EndpointOperation::read(&request.kind)?;
-    let namespace = ai::namespace(Some(&request.namespace))?;
-    let (version, instance) = agent_instance(call, &object("endpoint", &request.endpoint)?)?;
-    let service = call.services().ai.agents.service(
+    let wish = EndpointOperation::parse(&request.kind)?;
+    let namespace = ai::parse_namespace(Some(&request.namespace))?;
+    let (version, instance) = agent_instance(call, &parse_json_object("endpoint", &request.endpoint)?)?;
+    let service = call.services().ai.agents.endpoint_service(
         &namespace,
-        named("agentName", &request.name)?,
+        require_non_blank("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.observed_caller(),
+        &call.caller_recording_denials(),
     )?;
-    change(call, &service, wish, instance)?;
+    apply_endpoint_operation(call, &service, wish, instance)?;
     Ok(AgentEndpointResponse {
         kind: request.kind,
         ..AgentEndpointResponse::ok()
@@ -313,7 +325,7 @@ async fn agent_endpoints<'a>(
     call: &'a Call,
     request: BatchAgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
-    let namespace = ai::namespace(Some(&request.namespace))?;
+    let namespace = ai::parse_namespace(Some(&request.namespace))?;
     let sent: Vec<Object> = request
         .endpoints
         .0
@@ -321,7 +333,7 @@ async fn agent_endpoints<'a>(
         .and_then(|list| serde_json::from_str(list.get()).ok())
         .filter(|list: &Vec<Object>| !list.is_empty() && list.len() <= ENDPOINTS_MAX)
         .ok_or_else(|| {
-            Failure::parameter(format!(
+            Failure::invalid_parameter(format!(
                 "parameter `endpoints` must be a list of 1 to {ENDPOINTS_MAX} endpoints"
             ))
         })?;
@@ -332,19 +344,21 @@ async fn agent_endpoints<'a>(
         .map(|(version, _)| version.clone())
         .unwrap_or_default();
     if set.iter().any(|(other, _)| *other != version) {
-        return Err(Failure::parameter(
+        return Err(Failure::invalid_parameter(
             "all endpoints in a batch must have the same version",
         ));
     }
-    let service = call.services().ai.agents.service(
+    let service = call.services().ai.agents.endpoint_service(
         &namespace,
-        named("agentName", &request.name)?,
+        require_non_blank("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.observed_caller(),
+        &call.caller_recording_denials(),
     )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
-    NamingClientState::of(call)?.client.register(&service, set)?;
+    NamingClientState::get_or_create(call)?
+        .client
+        .register(&service, set)?;
     Ok(AgentEndpointResponse {
         kind: "batchRegisterEndpoint".into(),
         ..AgentEndpointResponse::ok()
@@ -356,19 +370,19 @@ async fn query_prompt<'a>(
     request: QueryPromptRequest<'a>,
 ) -> Result<QueryPromptResponse<'a>, Failure> {
     let services = call.services();
-    ready_to_read(call).await?;
-    let key = key(
+    ensure_ready_to_read(call).await?;
+    let key = resource_key(
         Kind::Prompt,
-        &ai::namespace(Some(&request.namespace))?,
+        &ai::parse_namespace(Some(&request.namespace))?,
         &request.name,
     )?;
     let selected = services.ai.resources.resolve_version(
         &key,
-        given(&request.version),
-        given(&request.label),
-        &call.observed_caller(),
+        non_blank_value(&request.version),
+        non_blank_value(&request.label),
+        &call.caller_recording_denials(),
     )?;
-    if given(&request.md5) == Some(selected.md5.hex().as_str()) {
+    if non_blank_value(&request.md5) == Some(selected.md5.hex().as_str()) {
         return Err(Failure::Answer {
             code: code::NOT_MODIFIED,
             message: "not modified".to_owned(),
@@ -380,7 +394,7 @@ async fn query_prompt<'a>(
         .await
         .map_err(|error| engine::error::Error::Internal(error.to_string()))??;
     Ok(QueryPromptResponse {
-        prompt: json(prompt.to_string())?,
+        prompt: to_json_field(prompt.to_string())?,
         ..QueryPromptResponse::ok()
     })
 }

@@ -2,7 +2,9 @@
 
 mod listen;
 
-pub(in crate::grpc) use listen::{expect_listeners, has_forbidden, prompt_reconnect, review_listeners};
+pub(in crate::grpc) use listen::{
+    expect_listeners, listens_to_forbidden_config, recheck_listener_permissions, trigger_reconnect,
+};
 
 use std::borrow::Cow;
 
@@ -12,27 +14,27 @@ use proto::nacos::config::{
 };
 use proto::nacos::{Message, Response, Text, code};
 
-use crate::grpc::dispatch::{Call, EncodedResponse, Failure, Row, bad_body, rows};
+use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response, rows};
 use crate::grpc::guard;
-use crate::service::config::{Name, NewConfig, ServedVersion};
+use crate::service::config::{NewConfig, RawConfigName, ServedVersion};
 use domain::config::{Client, Entry, Gray, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// The handler table entries for config requests.
-pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
+pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
     ROWS.iter().chain(BORROWING_ROWS).chain(listen::ROWS)
 }
 
-const ROWS: &[Row] = rows! {
+const ROWS: &[HandlerEntry] = rows! {
     ConfigPublishRequest => ConfigPublishResponse: publish;
     ConfigRemoveRequest => ConfigRemoveResponse: remove;
 };
 
 /// Handlers whose responses borrow from data that lives only as long as the handler, so that small content is copied
 /// only once, into the frame.
-const BORROWING_ROWS: &[Row] = &[Row {
+const BORROWING_ROWS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigQueryRequest::TYPE,
     run: query,
 }];
@@ -41,35 +43,41 @@ fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         let request: ConfigQueryRequest<'_> = match call.payload.read() {
             Ok(request) => request,
-            Err(error) => return bad_body(&call, &error),
+            Err(error) => return malformed_body_response(&call, &error),
         };
         let id = request.request_id.clone();
         let without_config = match read(&call, &request).await {
-            Ok(Some(reading)) => return with_content(&call, &reading, &request).await,
+            Ok(Some(reading)) => return response_with_content(&call, &reading, &request).await,
             // A client that gets "not found" deletes its cached config, so only a node that has caught up may send that
             // response.
-            Ok(None) if !call.node_is_current() => Err(Failure::starting()),
-            Ok(None) => Ok(ConfigQueryResponse::failed(
+            Ok(None) if !call.is_node_caught_up() => Err(Failure::starting()),
+            Ok(None) => Ok(ConfigQueryResponse::failure(
                 code::CONFIG_NOT_FOUND,
                 "config data not exist",
             )),
             Err(failure) => Err(failure),
         };
-        EncodedResponse::of(without_config, id)
+        EncodedResponse::from_result(without_config, id)
     })
 }
 
 /// The response with a config's content. Large content is encoded once for all clients.
-async fn with_content(
+async fn response_with_content(
     call: &Call,
     reading: &ServedVersion,
     request: &ConfigQueryRequest<'_>,
 ) -> EncodedResponse {
-    let (answer, id) = (found(reading), request.request_id.clone());
-    if given(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
-        return EncodedResponse::of(Ok(not_modified(answer)), id);
+    let (answer, id) = (response_without_content(reading), request.request_id.clone());
+    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
+        return EncodedResponse::from_result(Ok(not_modified_response(answer)), id);
     }
-    if let Some(json) = call.services().clients.large_texts.json(reading.content()).await {
+    if let Some(json) = call
+        .services()
+        .clients
+        .large_texts
+        .get_or_encode(reading.content())
+        .await
+    {
         call.compress(&json).await;
         return call.response_with_field(&answer.with_request_id(id), "content", &json);
     }
@@ -77,13 +85,16 @@ async fn with_content(
         content: Some(content),
         ..answer
     };
-    EncodedResponse::of(text(reading.key(), reading.content()).map(with_text), id)
+    EncodedResponse::from_result(
+        content_as_utf8(reading.key(), reading.content()).map(with_text),
+        id,
+    )
 }
 
 async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<ServedVersion>, Failure> {
-    guard::admit(call, request).await?;
-    let key = name(&request.tenant, &request.group, &request.data_id).key()?;
-    let tag = given(request.tag.as_ref());
+    guard::authorize_request(call, request).await?;
+    let key = config_name(&request.tenant, &request.group, &request.data_id).key()?;
+    let tag = non_blank_value(request.tag.as_ref());
     tag.map_or(Ok(()), validate::tag)
         .map_err(|invalid| Error::Invalid(invalid.to_string()))?;
     let services = call.services();
@@ -97,15 +108,15 @@ async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Se
     // The read is recorded before the config is fetched, so that a change in between causes a notification and does not
     // count as already read.
     let reports_late = listen::record_read(call, &key);
-    let reading = services.configs.read(&key, tag, &client(call));
+    let reading = services.configs.read(&key, tag, &gray_rule_client(call));
     if reports_late && let Some(reading) = &reading {
-        listen::record_received(call, &key, reading);
+        listen::record_received_version(call, &key, reading);
     }
     Ok(reading)
 }
 
 /// The client properties that gray rules match against.
-fn client(call: &Call) -> Client<'_> {
+fn gray_rule_client(call: &Call) -> Client<'_> {
     Client {
         ip: &call.client.setup.client_ip,
         tag: client_tag(call),
@@ -123,7 +134,7 @@ fn client_tag(call: &Call) -> Option<&str> {
 const TAG_HEADER: &str = "Vipserver-Tag";
 
 /// The response without the content.
-fn found(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
+fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     match reading {
         ServedVersion::Formal(entry) => stable_response(entry),
         ServedVersion::Matched(gray) => {
@@ -139,14 +150,14 @@ fn found(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
 
 /// Clients since 3.3 send the MD5 of their cached content. If it is current, the content is omitted from the response,
 /// and the client combines the remaining fields with its cached content.
-fn not_modified(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
+fn not_modified_response(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         content: None,
         md5: answer.md5,
         content_type: answer.content_type,
         last_modified: answer.last_modified,
         beta: answer.beta,
-        ..ConfigQueryResponse::failed(code::NOT_MODIFIED, "not modified")
+        ..ConfigQueryResponse::failure(code::NOT_MODIFIED, "not modified")
     }
 }
 
@@ -178,7 +189,7 @@ fn md5_text(md5: &Md5Hex) -> Text<'_> {
 
 /// The content as a string. Content that is not UTF-8 (imported, or caused by a bug) results in an error instead of a
 /// corrupted string.
-fn text<'a>(key: &ConfigKey, content: &'a [u8]) -> Result<Text<'a>, Failure> {
+fn content_as_utf8<'a>(key: &ConfigKey, content: &'a [u8]) -> Result<Text<'a>, Failure> {
     let text = std::str::from_utf8(content);
     let text = text.map_err(|_| Error::Internal(format!("the content of {key} is not valid UTF-8")))?;
     Ok(text.into())
@@ -199,7 +210,7 @@ async fn publish<'a>(
     } = request;
     let more = |key: &str| addition_map.get(key).map(Cow::as_ref);
     let new = NewConfig {
-        name: name(&tenant, &group, &data_id),
+        name: config_name(&tenant, &group, &data_id),
         content: (!content.is_empty()).then_some(content),
         tag: more("tag"),
         gray: None,
@@ -218,7 +229,7 @@ async fn publish<'a>(
         is_copy: false,
     };
     let services = call.services();
-    let publication = services.configs.prepare(new, &call.caller())?;
+    let publication = services.configs.prepare_publish(new, &call.caller())?;
     let warning = services.configs.publish(publication, &call.caller()).await?;
     Ok(ConfigPublishResponse {
         message: warning.map(Text::from),
@@ -230,8 +241,8 @@ async fn remove<'a>(
     call: &'a Call,
     request: ConfigRemoveRequest<'a>,
 ) -> Result<ConfigRemoveResponse<'a>, Failure> {
-    let key = name(&request.tenant, &request.group, &request.data_id).key()?;
-    let tag = given(request.tag.as_ref());
+    let key = config_name(&request.tenant, &request.group, &request.data_id).key()?;
+    let tag = non_blank_value(request.tag.as_ref());
     tag.map_or(Ok(()), validate::tag)
         .map_err(|invalid| Error::Invalid(invalid.to_string()))?;
     let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
@@ -243,9 +254,9 @@ async fn remove<'a>(
 }
 
 /// A name as sent by the client. Over gRPC, missing and empty parts are equivalent.
-fn name<'a>(tenant: &'a str, group: &'a str, data_id: &'a str) -> Name<'a> {
+fn config_name<'a>(tenant: &'a str, group: &'a str, data_id: &'a str) -> RawConfigName<'a> {
     let part = |text: &'a str| (!text.is_empty()).then_some(text);
-    Name {
+    RawConfigName {
         namespace: part(tenant),
         group: part(group),
         data_id: part(data_id),
@@ -253,7 +264,7 @@ fn name<'a>(tenant: &'a str, group: &'a str, data_id: &'a str) -> Name<'a> {
 }
 
 /// An optional field. SDKs omit it, or send it as null or blank, when it has no value.
-fn given<'a>(text: Option<&'a Text<'_>>) -> Option<&'a str> {
+fn non_blank_value<'a>(text: Option<&'a Text<'_>>) -> Option<&'a str> {
     text.map(AsRef::as_ref)
         .filter(|text: &&str| !text.trim().is_empty())
 }

@@ -17,8 +17,8 @@ use tokio::sync::oneshot;
 use self::messages::FuzzyMessages;
 use super::naming;
 use crate::grpc::connection::Client;
-use crate::grpc::dispatch::{Call, Failure, Row, rows};
-use crate::grpc::guard::{self, Check};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::access::AccessRequirement;
 use crate::service::access::review::PermissionReview;
@@ -34,7 +34,7 @@ const TOO_MANY_PATTERNS: i32 = 50_310;
 /// Error code: there are too many matches, and the client is not notified of the remaining ones.
 const TOO_MANY_MATCHES: i32 = 50_311;
 
-pub(super) const ROWS: &[Row] = rows! {
+pub(super) const ROWS: &[HandlerEntry] = rows! {
     ConfigFuzzyWatchRequest => ConfigFuzzyWatchResponse: watch_configs;
     NamingFuzzyWatchRequest => NamingFuzzyWatchResponse: watch_services;
 };
@@ -56,7 +56,7 @@ async fn watch_services<'a>(
     call: &'a Call,
     request: NamingFuzzyWatchRequest<'a>,
 ) -> Result<NamingFuzzyWatchResponse<'a>, Failure> {
-    naming::ready(call).await?;
+    naming::ensure_registry_ready(call).await?;
     let asked = PatternRequest {
         pattern: &request.group_key_pattern,
         kind: &request.watch_type,
@@ -88,15 +88,15 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
         }
         other => {
             let text = format!("Param check invalid:invalid watchType : {other}");
-            return Err(Failure::parameter(text));
+            return Err(Failure::invalid_parameter(text));
         }
     }
-    let watching = FuzzyWatchState::<K>::of(call).ok_or(Failure::unregistered())?;
+    let watching = FuzzyWatchState::<K>::get_or_create(call).ok_or(Failure::unregistered())?;
     let known = asked.known.iter().map(AsRef::as_ref);
     let services = call.services();
-    let visible = visible::<K>(asked.pattern, &call.rights());
+    let visible = pattern_visibility_filter::<K>(asked.pattern, &call.client_permissions());
     if !visible.is_unrestricted() {
-        call.connections().mark_withheld(&call.client);
+        call.connections().record_withheld_pushes(&call.client);
     }
     let watched = services.watch_fuzzy(&watching.watch, asked.pattern, known, asked.initializing, visible);
     let (code, message) = match watched.await? {
@@ -104,51 +104,61 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
         PatternWatchResult::Partly => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),
         PatternWatchResult::TooMany => (TOO_MANY_PATTERNS, "too many fuzzy watch patterns"),
     };
-    Ok(R::failed(code, message))
+    Ok(R::failure(code, message))
 }
 
 /// Applies the client's current permissions to the names that it is notified of.
-pub(super) fn review(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
-    let partial = review_of::<ConfigKey>(client, rights) + review_of::<ServiceKey>(client, rights);
+pub(super) fn recheck_watch_permissions(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
+    let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, rights)
+        + recheck_watch_permissions_for_kind::<ServiceKey>(client, rights);
     PermissionReview {
         withheld: partial,
         ..PermissionReview::default()
     }
 }
 
-fn review_of<K: FuzzyMessages>(client: &Client, rights: &ClientPermissions<'_>) -> usize {
+fn recheck_watch_permissions_for_kind<K: FuzzyMessages>(
+    client: &Client,
+    rights: &ClientPermissions<'_>,
+) -> usize {
     let watching = client.find_extension::<FuzzyWatchState<K>>();
-    let is_partial =
-        watching.is_some_and(|watching| watching.watch.review(|text| visible::<K>(text, rights)));
+    let is_partial = watching.is_some_and(|watching| {
+        watching
+            .watch
+            .recheck_permissions(|text| pattern_visibility_filter::<K>(text, rights))
+    });
     usize::from(is_partial)
 }
 
 /// The matches of a pattern that the client may read.
-fn visible<K: FuzzyMessages>(text: &str, rights: &ClientPermissions<'_>) -> VisibilityFilter {
+fn pattern_visibility_filter<K: FuzzyMessages>(
+    text: &str,
+    rights: &ClientPermissions<'_>,
+) -> VisibilityFilter {
     let namespace = text.split(">>").next().unwrap_or_default();
     // The same rule as in `guard::pattern`.
     if !namespace.contains('*') {
-        return rights.visible(K::KIND, NamespaceId::new(namespace).as_str());
+        return rights.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
-    match rights.permit(&AccessRequirement::Administrator) {
+    match rights.satisfies_requirement(&AccessRequirement::Administrator) {
         true => VisibilityFilter::everything(),
         false => VisibilityFilter::nothing(),
     }
 }
 
 /// Returns whether the client watches a config pattern, and a service pattern, for which it may read no match.
-pub(super) fn has_forbidden(client: &Client, check: &mut Check<'_>) -> (bool, bool) {
+pub(super) fn has_forbidden_patterns(client: &Client, check: &mut PermissionCheck<'_>) -> (bool, bool) {
     (
-        has_forbidden_of::<ConfigKey>(client, check),
-        has_forbidden_of::<ServiceKey>(client, check),
+        has_forbidden_pattern_of_kind::<ConfigKey>(client, check),
+        has_forbidden_pattern_of_kind::<ServiceKey>(client, check),
     )
 }
 
-fn has_forbidden_of<K: FuzzyMessages>(client: &Client, check: &mut Check<'_>) -> bool {
+fn has_forbidden_pattern_of_kind<K: FuzzyMessages>(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let watching = client.find_extension::<FuzzyWatchState<K>>();
     let patterns = watching.map(|watching| watching.watch.patterns());
     let mut patterns = patterns.into_iter().flatten();
-    patterns.any(|text| guard::pattern(&text, K::KIND, check).is_err())
+    patterns.any(|text| guard::check_pattern_access(&text, K::KIND, check).is_err())
 }
 
 /// The patterns watched by a connection. Dropped together with the connection.
@@ -161,7 +171,7 @@ struct FuzzyWatchState<K: FuzzyMessages> {
 impl<K: FuzzyMessages> FuzzyWatchState<K> {
     /// The client's fuzzy watch state. On its first pattern, creates the state and starts the notification task. `None`
     /// if the client is unregistered.
-    fn of(call: &Call) -> Option<Arc<FuzzyWatchState<K>>> {
+    fn get_or_create(call: &Call) -> Option<Arc<FuzzyWatchState<K>>> {
         let client = &call.client;
         client.extension(|| {
             let watch = Arc::new(call.services().open_fuzzy_watch::<K>());
@@ -171,7 +181,7 @@ impl<K: FuzzyMessages> FuzzyWatchState<K> {
             call.tasks().spawn_while_running(async move {
                 tokio::select! {
                     _ = gone => {}
-                    () = services.notify_fuzzy(&watched, &pusher) => {
+                    () = services.run_fuzzy_notifier(&watched, &pusher) => {
                         let client = &pusher.0;
                         tracing::info!(remote = %client.remote, "disconnected client: a fuzzy watch notification was never acknowledged");
                         client.close();
@@ -195,10 +205,10 @@ impl<K: FuzzyMessages> FuzzyPusher for FuzzyStreamPusher<K> {
         async move {
             let pushed = match &notice {
                 FuzzyNotice::Change(key, exists) => {
-                    let push = client.push(ACK_TIMEOUT, |id| K::change(id, key, *exists));
+                    let push = client.push(ACK_TIMEOUT, |id| K::change_message(id, key, *exists));
                     push.await
                 }
-                sync => client.push(ACK_TIMEOUT, |id| K::sync(id, sync)).await,
+                sync => client.push(ACK_TIMEOUT, |id| K::sync_message(id, sync)).await,
             };
             pushed.is_ok()
         }

@@ -5,9 +5,9 @@ use proto::nacos::Response as _;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use super::naming;
-use crate::grpc::dispatch::{Call, Failure, Row, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
 
-pub(super) const ROWS: &[Row] = rows! {
+pub(super) const ROWS: &[HandlerEntry] = rows! {
     HealthCheckRequest => HealthCheckResponse: health_check;
 };
 

@@ -7,13 +7,13 @@ use proto::nacos::lock::{
     LockInstance, LockNotificationRequest, LockOperationRequest, LockOperationResponse, LockResult,
 };
 
-use crate::grpc::dispatch::{Call, Failure, Row, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
 use crate::grpc::gateway::Gateway;
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
 use domain::access::{self, Action, Resource};
-use domain::lock::{Edit, Kind, LockKey, LockOutcome, LockRequester, NAME_BYTES_MAX};
+use domain::lock::{Kind, LockEdit, LockKey, LockOutcome, LockRequester, NAME_BYTES_MAX};
 use engine::shutdown::Shutdown;
 
 /// Duration of a lease whose `expiredTime` is negative.
@@ -23,16 +23,16 @@ const LEASE_MS_MAX: u64 = 1_800_000;
 /// Maximum time to wait for a lock. Clients repeat their request after five minutes.
 const WAIT_MS_MAX: u64 = 3_600_000;
 
-pub(super) const ROWS: &[Row] = rows! {
-    LockOperationRequest => LockOperationResponse: operate;
+pub(super) const ROWS: &[HandlerEntry] = rows! {
+    LockOperationRequest => LockOperationResponse: handle_lock_operation;
 };
 
-async fn operate<'a>(
+async fn handle_lock_operation<'a>(
     call: &'a Call,
     request: LockOperationRequest<'a>,
 ) -> Result<LockOperationResponse<'a>, Failure> {
-    let edit = edit(call, &request)?;
-    let is_renewal = matches!(edit, Edit::Renew { .. } | Edit::Leave { .. });
+    let edit = parse_lock_edit(call, &request)?;
+    let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::Leave { .. });
     // A connection's locks are released when it closes, unless their owner has an ID that outlives the connection.
     let kept = call.client.extension(|| ConnectionLocks {
         id: Arc::clone(&call.client.id),
@@ -40,8 +40,8 @@ async fn operate<'a>(
         tasks: call.tasks().clone(),
     });
     kept.ok_or(Failure::unregistered())?;
-    let answer = call.services().locks.edit(edit, &call.caller()).await?;
-    let lock_result = lock_result_of(answer);
+    let answer = call.services().locks.apply_edit(edit, &call.caller()).await?;
+    let lock_result = to_lock_result(answer);
     Ok(LockOperationResponse {
         result: lock_result.success,
         lock_result: (!is_renewal).then_some(lock_result),
@@ -49,7 +49,7 @@ async fn operate<'a>(
     })
 }
 
-fn lock_result_of(answer: LockOutcome) -> LockResult<'static> {
+fn to_lock_result(answer: LockOutcome) -> LockResult<'static> {
     let number = |count: u32| i32::try_from(count).unwrap_or(i32::MAX);
     match answer {
         LockOutcome::Held { count, token } => LockResult {
@@ -79,18 +79,18 @@ fn lock_result_of(answer: LockOutcome) -> LockResult<'static> {
     }
 }
 
-fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure> {
+fn parse_lock_edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<LockEdit, Failure> {
     let asked = &request.instance;
     let lock = key(asked)?;
     let connection = &*call.client.id;
     let owner = asked.owner.as_deref().filter(|owner| !owner.trim().is_empty());
-    let owner: Box<str> = name("owner", owner.unwrap_or(connection))?.into();
+    let owner: Box<str> = validate_lock_field("owner", owner.unwrap_or(connection))?.into();
     let asker = || LockRequester {
         owner: owner.clone(),
         connection: connection.into(),
     };
     Ok(match &*request.operation {
-        "ACQUIRE" => Edit::Acquire {
+        "ACQUIRE" => LockEdit::Acquire {
             lease_ms: lease_ms(asked)?,
             wait_ms: asked
                 .wait_time
@@ -100,13 +100,13 @@ fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure
             asker: asker(),
             lock,
         },
-        "RENEW" => Edit::Renew {
+        "RENEW" => LockEdit::Renew {
             lease_ms: lease_ms(asked)?,
             asker: asker(),
             lock,
         },
-        "RELEASE" => Edit::Release { lock, owner },
-        "CANCEL_WAIT" => Edit::Leave { lock, owner },
+        "RELEASE" => LockEdit::Release { lock, owner },
+        "CANCEL_WAIT" => LockEdit::Leave { lock, owner },
         other => {
             return Err(invalid_lock_parameter(format!(
                 "lockOperationEnum {other} is not allowed for clients"
@@ -120,11 +120,11 @@ fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
         .ok_or_else(|| invalid_lock_parameter(format!("unknown lockType {}", asked.lock_type)))?;
     Ok(LockKey {
         kind,
-        name: name("key", &asked.key)?.into(),
+        name: validate_lock_field("key", &asked.key)?.into(),
     })
 }
 
-fn name<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
+fn validate_lock_field<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
     if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(invalid_lock_parameter(format!(
             "the lock {what} must be 1 to {NAME_BYTES_MAX} bytes long"
@@ -162,9 +162,9 @@ impl Drop for ConnectionLocks {
 }
 
 /// Notifies clients of this node when a lock they wait for becomes free. Never returns.
-pub(in crate::grpc) async fn notify(gateway: Arc<Gateway>) {
+pub(in crate::grpc) async fn notify_lock_waiters(gateway: Arc<Gateway>) {
     loop {
-        for (key, waiter) in gateway.services().locks.offers().await {
+        for (key, waiter) in gateway.services().locks.wait_for_offers().await {
             let Some(client) = gateway.connections.find(&waiter.connection) else {
                 continue;
             };
@@ -172,8 +172,8 @@ pub(in crate::grpc) async fn notify(gateway: Arc<Gateway>) {
                 name: Some(&*key.name),
                 ..Resource::all(access::Kind::Lock, "")
             };
-            if !ClientPermissions::of(gateway.access(), &client)
-                .permit(&AccessRequirement::Resource(resource, Action::Write))
+            if !ClientPermissions::for_client(gateway.access(), &client)
+                .satisfies_requirement(&AccessRequirement::Resource(resource, Action::Write))
             {
                 // The lock is offered to the next client if this one does not acquire it.
                 continue;

@@ -12,9 +12,9 @@ use proto::nacos::{Response, Text};
 pub(super) use client_state::NamingClientState;
 
 use crate::grpc::connection::Client;
-use crate::grpc::dispatch::{Call, Failure, Row, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
 use crate::grpc::gateway::Gateway;
-use crate::grpc::guard::Check;
+use crate::grpc::guard::PermissionCheck;
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
@@ -27,81 +27,94 @@ use domain::naming::Instance;
 /// Name of the field that contains the service in responses and pushes.
 const SERVICE_INFO: &str = "serviceInfo";
 /// Maximum number of services on a page.
-const PAGE_MAX: i32 = 500;
+const PAGE_SIZE_MAX: i32 = 500;
 
 /// The handler table entries for naming requests.
-pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
+pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
     ROWS.iter().chain(reading::ROWS)
 }
 
 /// Called when a client has connected. Clients that only use configs, according to their labels, are ignored.
-pub(super) fn connected(client: &Client, gateway: &Gateway) {
+pub(super) fn on_client_connected(client: &Client, gateway: &Gateway) {
     let is_of_registry = client
         .setup
         .label("module")
         .is_none_or(|module| module == "naming");
     if is_of_registry {
-        gateway.services().naming.subscribers.client_connected(&client.id);
+        gateway
+            .services()
+            .naming
+            .subscribers
+            .on_client_connected(&client.id);
     }
 }
 
 /// Withholds services that the client may not read, and resumes pushes for those that it may.
-pub(super) fn review(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
+pub(super) fn recheck_subscription_permissions(
+    client: &Client,
+    rights: &ClientPermissions<'_>,
+) -> PermissionReview {
     let Some(connected) = client.find_extension::<NamingClientState>() else {
         return PermissionReview::default();
     };
-    let mut may_read = |service: &ServiceKey| rights.permit(&read(service));
-    connected.client.review(&mut may_read)
+    let mut may_read =
+        |service: &ServiceKey| rights.satisfies_requirement(&service_read_requirement(service));
+    connected.client.recheck_permissions(&mut may_read)
 }
 
 /// The permission required to receive pushes of a service.
-fn read(service: &ServiceKey) -> AccessRequirement<'_> {
+fn service_read_requirement(service: &ServiceKey) -> AccessRequirement<'_> {
     AccessRequirement::Resource(Resource::service(service), Action::Read)
 }
 
 /// Returns whether the client subscribes to a service that it may not read.
-pub(super) fn subscribes_to_forbidden(client: &Client, check: &mut Check<'_>) -> bool {
+pub(super) fn has_forbidden_subscription(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let connected = client.find_extension::<NamingClientState>();
-    let services = connected.map(|connected| connected.client.services());
+    let services = connected.map(|connected| connected.client.subscribed_services());
     services.is_some_and(|services| is_any_forbidden(&services, Action::Read, check))
 }
 
 /// Returns whether the client has registered an instance for which it now has no permission.
-pub(super) fn has_registered_forbidden(client: &Client, check: &mut Check<'_>) -> bool {
+pub(super) fn has_forbidden_registration(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let connected = client.find_extension::<NamingClientState>();
-    let services = connected.map(|connected| connected.client.registered());
+    let services = connected.map(|connected| connected.client.registered_services());
     services.is_some_and(|services| is_any_forbidden(&services, Action::Write, check))
 }
 
-fn is_any_forbidden(services: &[ServiceKey], action: Action, check: &mut Check<'_>) -> bool {
+fn is_any_forbidden(services: &[ServiceKey], action: Action, check: &mut PermissionCheck<'_>) -> bool {
     let mut services = services.iter();
     services.any(|service| check(AccessRequirement::Resource(Resource::service(service), action)).is_err())
 }
 
-const ROWS: &[Row] = rows! {
-    InstanceRequest => InstanceResponse: instance;
-    BatchInstanceRequest => BatchInstanceResponse: batch;
-    PersistentInstanceRequest => InstanceResponse: persistent;
+const ROWS: &[HandlerEntry] = rows! {
+    InstanceRequest => InstanceResponse: handle_instance_request;
+    BatchInstanceRequest => BatchInstanceResponse: handle_batch_instance_request;
+    PersistentInstanceRequest => InstanceResponse: handle_persistent_instance_request;
     ServiceListRequest => ServiceListResponse: list;
 };
 
 /// Registers or deregisters an ephemeral instance. It replaces the instance that this connection has registered for the
 /// service before, for example with another port.
-async fn instance<'a>(call: &'a Call, request: InstanceRequest<'a>) -> Result<InstanceResponse<'a>, Failure> {
-    let service = service(&request.namespace, &request.group_name, &request.service_name)?;
+async fn handle_instance_request<'a>(
+    call: &'a Call,
+    request: InstanceRequest<'a>,
+) -> Result<InstanceResponse<'a>, Failure> {
+    let service = parse_service_key(&request.namespace, &request.group_name, &request.service_name)?;
     let kind = request.kind;
     match &*kind {
         "registerInstance" => {
-            let instance = one(call, request.instance)?;
-            NamingClientState::of(call)?
+            let instance = validate_instance(call, request.instance)?;
+            NamingClientState::get_or_create(call)?
                 .client
                 .register(&service, vec![instance])?;
         }
         "deregisterInstance" => {
             let endpoint = new_instance(request.instance)?.endpoint()?;
-            NamingClientState::of(call)?.client.deregister(&service, endpoint);
+            NamingClientState::get_or_create(call)?
+                .client
+                .deregister(&service, endpoint);
         }
-        other => return Err(unknown_kind(other)),
+        other => return Err(unknown_request_type_error(other)),
     }
     Ok(InstanceResponse {
         kind,
@@ -110,17 +123,22 @@ async fn instance<'a>(call: &'a Call, request: InstanceRequest<'a>) -> Result<In
 }
 
 /// Replaces all instances that this connection has registered for a service.
-async fn batch<'a>(
+async fn handle_batch_instance_request<'a>(
     call: &'a Call,
     request: BatchInstanceRequest<'a>,
 ) -> Result<BatchInstanceResponse<'a>, Failure> {
-    let service = service(&request.namespace, &request.group_name, &request.service_name)?;
+    let service = parse_service_key(&request.namespace, &request.group_name, &request.service_name)?;
     if request.kind != "batchRegisterInstance" {
-        return Err(unknown_kind(&request.kind));
+        return Err(unknown_request_type_error(&request.kind));
     }
-    let set = request.instances.into_iter().map(|sent| one(call, sent));
+    let set = request
+        .instances
+        .into_iter()
+        .map(|sent| validate_instance(call, sent));
     let set = set.collect::<Result<Vec<_>, Failure>>()?;
-    NamingClientState::of(call)?.client.register(&service, set)?;
+    NamingClientState::get_or_create(call)?
+        .client
+        .register(&service, set)?;
     Ok(BatchInstanceResponse {
         kind: request.kind,
         ..BatchInstanceResponse::ok()
@@ -128,15 +146,15 @@ async fn batch<'a>(
 }
 
 /// Registers or deregisters a persistent instance, which exists until it is explicitly deregistered.
-async fn persistent<'a>(
+async fn handle_persistent_instance_request<'a>(
     call: &'a Call,
     request: PersistentInstanceRequest<'a>,
 ) -> Result<InstanceResponse<'a>, Failure> {
-    let service = service(&request.namespace, &request.group_name, &request.service_name)?;
+    let service = parse_service_key(&request.namespace, &request.group_name, &request.service_name)?;
     let (kind, services) = (request.kind, call.services());
     match &*kind {
         "registerInstance" => {
-            let (endpoint, instance, healthy) = one(call, request.instance)?;
+            let (endpoint, instance, healthy) = validate_instance(call, request.instance)?;
             services
                 .naming
                 .registry
@@ -151,7 +169,7 @@ async fn persistent<'a>(
                 .deregister_persistent(service, endpoint, &call.caller())
                 .await?;
         }
-        other => return Err(unknown_kind(other)),
+        other => return Err(unknown_request_type_error(other)),
     }
     Ok(InstanceResponse {
         kind,
@@ -163,16 +181,16 @@ async fn list<'a>(
     call: &'a Call,
     request: ServiceListRequest<'a>,
 ) -> Result<ServiceListResponse<'a>, Failure> {
-    ready(call).await?;
+    ensure_registry_ready(call).await?;
     // Only the group of this key is used, not the service name.
-    let like = service(&request.namespace, &request.group_name, "any")?;
-    let number = |asked: i32| usize::try_from(asked.clamp(0, PAGE_MAX)).unwrap_or_default();
+    let like = parse_service_key(&request.namespace, &request.group_name, "any")?;
+    let number = |asked: i32| usize::try_from(asked.clamp(0, PAGE_SIZE_MAX)).unwrap_or_default();
     // Some clients count pages from 0. Pages below 1 are treated as the first one, as over HTTP.
     let page = usize::try_from(request.page_no.max(1))
         .ok()
         .and_then(|page| PageRequest::new(page, number(request.page_size)))
-        .ok_or_else(|| Failure::parameter("Param check invalid:pageSize must be at least 1"))?;
-    let visible = call.visible(Kind::Naming, &like.namespace_id())?;
+        .ok_or_else(|| Failure::invalid_parameter("Param check invalid:pageSize must be at least 1"))?;
+    let visible = call.visibility_filter(Kind::Naming, &like.namespace_id())?;
     let found = call
         .services()
         .naming
@@ -192,16 +210,19 @@ async fn list<'a>(
 /// Fails while this node does not have all instances yet. Clients would treat an incomplete list as authoritative and
 /// drop the other instances, whereas they retry after an error. If the node only has to catch up with the Raft log,
 /// waits briefly.
-pub(super) async fn ready(call: &Call) -> Result<(), Failure> {
-    ready_when(call, |services| services.naming.registry.is_ready()).await
+pub(super) async fn ensure_registry_ready(call: &Call) -> Result<(), Failure> {
+    ensure_ready(call, |services| services.naming.registry.check_readable()).await
 }
 
-/// Like [`ready`], for one service.
-async fn ready_for(call: &Call, service: &ServiceKey) -> Result<(), Failure> {
-    ready_when(call, |services| services.naming.registry.is_ready_for(service)).await
+/// Like [`ensure_registry_ready`], for one service.
+async fn ensure_service_ready(call: &Call, service: &ServiceKey) -> Result<(), Failure> {
+    ensure_ready(call, |services| {
+        services.naming.registry.check_service_readable(service)
+    })
+    .await
 }
 
-async fn ready_when(
+async fn ensure_ready(
     call: &Call,
     is_ready: impl Fn(&Services) -> engine::error::Result<()>,
 ) -> Result<(), Failure> {
@@ -219,7 +240,11 @@ async fn ready_when(
 }
 
 /// Parses the service key of a request.
-pub(in crate::grpc) fn service(namespace: &str, group: &str, name: &str) -> Result<ServiceKey, Failure> {
+pub(in crate::grpc) fn parse_service_key(
+    namespace: &str,
+    group: &str,
+    name: &str,
+) -> Result<ServiceKey, Failure> {
     let name = ServiceName {
         namespace: Some(namespace),
         group: Some(group),
@@ -228,15 +253,16 @@ pub(in crate::grpc) fn service(namespace: &str, group: &str, name: &str) -> Resu
     Ok(name.key()?)
 }
 
-fn one(call: &Call, sent: Sent<'_>) -> Result<(Endpoint, Instance, bool), Failure> {
+fn validate_instance(call: &Call, sent: Sent<'_>) -> Result<(Endpoint, Instance, bool), Failure> {
     let healthy = sent.healthy;
-    let (endpoint, instance) = new_instance(sent)?.check(call.services().naming.registry.metadata_max())?;
+    let (endpoint, instance) =
+        new_instance(sent)?.check(call.services().naming.registry.metadata_length_max())?;
     Ok((endpoint, instance, healthy))
 }
 
 fn new_instance(sent: Sent<'_>) -> Result<NewInstance<'_>, Failure> {
     let port = u16::try_from(sent.port).map_err(|_| {
-        Failure::parameter(format!(
+        Failure::invalid_parameter(format!(
             "Param check invalid:Param 'port' is illegal: {}",
             sent.port
         ))
@@ -249,15 +275,15 @@ fn new_instance(sent: Sent<'_>) -> Result<NewInstance<'_>, Failure> {
         weight: Some(sent.weight),
         enabled: Some(sent.enabled),
         metadata: metadata
-            .map(|(name, value)| (boxed(name), boxed(value)))
+            .map(|(name, value)| (to_boxed_str(name), to_boxed_str(value)))
             .collect(),
     })
 }
 
-fn boxed(text: Text<'_>) -> Box<str> {
+fn to_boxed_str(text: Text<'_>) -> Box<str> {
     text.into_owned().into()
 }
 
-fn unknown_kind(kind: &str) -> Failure {
-    Failure::parameter(format!("Param check invalid:unsupported operation type : {kind}"))
+fn unknown_request_type_error(kind: &str) -> Failure {
+    Failure::invalid_parameter(format!("Param check invalid:unsupported operation type : {kind}"))
 }

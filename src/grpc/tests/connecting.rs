@@ -9,12 +9,12 @@ use proto::nacos::{Message as _, request_frame};
 use tokio::time::{Instant, sleep};
 
 use super::support::*;
-use crate::service::clients::{ClientConnections as _, Destination};
+use crate::service::clients::{ClientConnections as _, RedirectTarget};
 
 #[tokio::test(start_paused = true)]
 async fn java_handshake_registers_client_with_its_setup() {
-    let port = Port::open();
-    let (_client, _stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (_client, _stream, ours) = port.registered_client().await;
     assert_eq!(&*ours.setup.client_ip, "10.1.2.3");
     assert_eq!(&*ours.setup.version, "Nacos-Java-Client:v2.1.0");
     assert_eq!(&*ours.setup.app_name, "shop");
@@ -29,131 +29,138 @@ async fn java_handshake_registers_client_with_its_setup() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn abilities_are_sent_only_to_clients_that_sent_theirs() {
-    let port = Port::open();
+async fn server_abilities_are_sent_only_if_client_sent_abilities() {
+    let port = TestGrpcPort::open();
     let mut client = port.client().await;
     let mut stream = client.stream().await;
-    let mut with_table = setup();
+    let mut with_table = setup_request();
     with_table.ability_table = Some([("fuzzyWatch".into(), true)].into());
     stream.send(&with_table).await;
     let ack = stream.next().await.expect("a setup ack");
     assert_eq!(ack.type_name(), SetupAckRequest::TYPE);
     assert!(json(&ack)["abilityTable"].is_object() && json(&ack)["headers"].is_object());
 
-    let (_other, mut silent, ours) = port.registered().await;
+    let (_other, mut silent, ours) = port.registered_client().await;
     ours.close();
     assert!(silent.next().await.is_none(), "nothing but the end");
 }
 
-/// The Rust SDK opens the stream and sends the setup, then a health check, then a server check. The health check may
+/// The Rust SDK opens the stream and sends the setup_request, then a health check, then a server check. The health check may
 /// overtake the setup.
 #[tokio::test(start_paused = true)]
 async fn early_request_waits_for_setup() {
-    let port = Port::open();
+    let port = TestGrpcPort::open();
     let mut client = port.client().await;
     let mut stream = client.stream().await;
-    let begun = Instant::now();
-    let (health, ()) = tokio::join!(client.health(), async {
+    let started = Instant::now();
+    let (health, ()) = tokio::join!(client.health_check(), async {
         sleep(Duration::from_millis(100)).await;
-        stream.send(&setup()).await;
+        stream.send(&setup_request()).await;
     });
     assert_eq!(health.codes(), (200, 0));
-    assert_eq!(begun.elapsed(), Duration::from_millis(100), "and no longer");
-    client.check().await;
+    assert_eq!(started.elapsed(), Duration::from_millis(100), "and no longer");
+    client.server_check().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn connection_without_setup_gets_unregistered_error() {
-    let port = Port::open();
+    let port = TestGrpcPort::open();
     let mut client = port.client().await;
-    let begun = Instant::now();
-    assert_eq!(client.health().await.codes(), (301, 301));
-    assert_eq!(begun.elapsed(), Duration::from_millis(200));
+    let started = Instant::now();
+    assert_eq!(client.health_check().await.codes(), (301, 301));
+    assert_eq!(started.elapsed(), Duration::from_millis(200));
     let mut stream = client.stream().await;
-    stream.send(&setup()).await;
-    assert_eq!(client.health().await.codes(), (200, 0));
+    stream.send(&setup_request()).await;
+    assert_eq!(client.health_check().await.codes(), (200, 0));
     // The end of the stream unregisters the client, and later requests do not wait for a registration.
     stream.out.send_data(bytes::Bytes::new(), true).expect("the end");
     assert!(stream.next().await.is_none());
-    let begun = Instant::now();
-    assert_eq!(client.health().await.codes(), (301, 301));
-    assert_eq!(begun.elapsed(), Duration::ZERO);
+    let started = Instant::now();
+    assert_eq!(client.health_check().await.codes(), (301, 301));
+    assert_eq!(started.elapsed(), Duration::ZERO);
     // The Python SDK only registers again if the code is outside 300 to 399.
     let agent = (
         "user-agent",
         "grpc-python-asyncio/1.71.0 grpc-c/46.0.0 (linux; chttp2)",
     );
     let health = request_frame(&HealthCheckRequest::default(), &[], "10.1.2.3");
-    assert_eq!(client.raw_with(&[agent], health).await.codes(), (500, 500));
+    assert_eq!(
+        client.send_raw_with_headers(&[agent], health).await.codes(),
+        (500, 500)
+    );
     assert!(port.gateway.connections().is_empty());
     // The same connection can register again.
-    client.registered().await;
+    client.register_connection().await;
     assert_eq!(port.gateway.connections().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn starting_node_rejects_clients() {
-    let port = Port::loading();
+    let port = TestGrpcPort::loading();
     let mut client = port.client().await;
     for kind in ["ServerCheckRequest", "HealthCheckRequest", "WhoKnows"] {
-        assert_eq!(client.call_as(kind, b"{}").await.codes(), (300, 300), "{kind}");
+        assert_eq!(
+            client.call_with_type(kind, b"{}").await.codes(),
+            (300, 300),
+            "{kind}"
+        );
     }
     let mut stream = client.stream().await;
-    stream.send(&setup()).await;
+    stream.send(&setup_request()).await;
     assert!(stream.next().await.is_none());
-    client.closed().await;
+    client.wait_until_closed().await;
     assert!(port.gateway.connections().is_empty());
     assert_eq!(port.metrics.setups_refused.load(Relaxed), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
-    let port = Port::loading();
-    port.gateway.readiness.set_naming();
-    let (mut client, _stream, _) = port.registered().await;
-    assert_eq!(client.health().await.codes(), (200, 0));
-    let begun = Instant::now();
+    let port = TestGrpcPort::loading();
+    port.gateway.readiness.set_naming_only();
+    let (mut client, _stream, _) = port.registered_client().await;
+    assert_eq!(client.health_check().await.codes(), (200, 0));
+    let started = Instant::now();
     assert_eq!(
         client
-            .call_as("ConfigQueryRequest", b"{\"dataId\":\"1\"}")
+            .call_with_type("ConfigQueryRequest", b"{\"dataId\":\"1\"}")
             .await
             .codes(),
         (300, 300)
     );
     assert_eq!(
-        begun.elapsed(),
+        started.elapsed(),
         Duration::from_secs(2),
         "a leader might have been found"
     );
     // This time a leader is found while the request waits.
-    let begun = Instant::now();
+    let started = Instant::now();
     let (found, ()) = tokio::join!(
-        client.call_as("ConfigQueryRequest", b"{\"dataId\":\"1\"}"),
+        client.call_with_type("ConfigQueryRequest", b"{\"dataId\":\"1\"}"),
         async {
             sleep(Duration::from_millis(300)).await;
             port.gateway.readiness.set_current();
         }
     );
     assert_eq!(found.codes(), (200, 0));
-    assert_eq!(begun.elapsed(), Duration::from_millis(300));
+    assert_eq!(started.elapsed(), Duration::from_millis(300));
     assert!(port.gateway.readiness.is_current());
-    port.gateway.readiness.set_naming();
+    port.gateway.readiness.set_naming_only();
     assert!(port.gateway.readiness.is_current(), "what was reached stays");
 }
 
 #[tokio::test(start_paused = true)]
 async fn second_setup_and_second_stream_have_no_effect() {
-    let port = Port::open();
-    let (mut client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, mut stream, ours) = port.registered_client().await;
     stream
         .send(&ConnectionSetupRequest {
             client_version: "another".into(),
             ability_table: Some([].into()),
-            ..setup()
+            ..setup_request()
         })
         .await;
     assert_eq!(client.try_stream().await.err().as_deref(), Some("8"));
-    assert_eq!(client.health().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.codes(), (200, 0));
     assert!(!ours.is_unregistered());
     assert_eq!(
         port.gateway.connections().clients()[0].setup.version,
@@ -163,8 +170,8 @@ async fn second_setup_and_second_stream_have_no_effect() {
 
 #[tokio::test(start_paused = true)]
 async fn client_state_is_dropped_on_disconnect() {
-    let port = Port::open();
-    let (client, stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (client, stream, ours) = port.registered_client().await;
     let kept = ours.extension(|| 7_u32).expect("it is there");
     assert_eq!(*ours.extension(|| 8_u32).expect("it is there"), 7, "made once");
     let weak = std::sync::Arc::downgrade(&kept);
@@ -182,8 +189,8 @@ async fn client_state_is_dropped_on_disconnect() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_client_is_probed_and_kept_if_it_responds() {
-    let port = Port::open();
-    let (_client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (_client, mut stream, ours) = port.registered_client().await;
     let ask = stream.next().await.expect("it is asked");
     assert_eq!(ask.type_name(), "ClientDetectionRequest");
     assert!((20_000..24_000).contains(&ours.idle_ms()), "{}", ours.idle_ms());
@@ -191,21 +198,21 @@ async fn idle_client_is_probed_and_kept_if_it_responds() {
     sleep(Duration::from_secs(15)).await;
     assert!(!ours.is_unregistered());
     // This time the client does not respond.
-    let begun = Instant::now();
+    let started = Instant::now();
     assert!(stream.next().await.is_some());
     assert!(stream.next().await.is_none(), "its stream is ended");
     assert!(ours.is_unregistered());
-    assert!(begun.elapsed() < Duration::from_secs(20));
+    assert!(started.elapsed() < Duration::from_secs(20));
     assert_eq!(port.metrics.detection_closes.load(Relaxed), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn active_client_is_never_probed() {
-    let port = Port::open();
-    let (mut client, _stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, ours) = port.registered_client().await;
     for _ in 0..20 {
         sleep(Duration::from_secs(5)).await;
-        assert_eq!(client.health().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.codes(), (200, 0));
     }
     assert_eq!(port.metrics.detections.load(Relaxed), 0);
     assert!(!ours.is_unregistered());
@@ -213,12 +220,12 @@ async fn active_client_is_never_probed() {
 
 #[tokio::test(start_paused = true)]
 async fn clients_are_moved_in_batches_newest_first() {
-    let port = Port::open();
+    let port = TestGrpcPort::open();
     let mut clients = Vec::new();
     for _ in 0..150 {
-        clients.push(port.registered().await);
+        clients.push(port.registered_client().await);
     }
-    let to = Destination {
+    let to = RedirectTarget {
         ip: "10.0.0.2".to_owned(),
         port: 8848,
     };
@@ -254,41 +261,41 @@ async fn clients_are_moved_in_batches_newest_first() {
 /// The stream ends immediately, so that the client switches to another node. Pending requests still get a response.
 #[tokio::test(start_paused = true)]
 async fn shutdown_ends_streams_and_completes_pending_requests() {
-    let port = Port::open();
-    let (mut client, mut stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, mut stream, _) = port.registered_client().await;
     let slow = ConfigPublishRequest::default();
     let (answer, ()) = tokio::join!(client.call(&slow), async {
         sleep(Duration::from_millis(500)).await;
-        let begun = Instant::now();
+        let started = Instant::now();
         port.clients.begin();
         assert!(stream.next().await.is_none());
-        assert_eq!(begun.elapsed(), Duration::ZERO);
+        assert_eq!(started.elapsed(), Duration::ZERO);
     });
     assert_eq!(answer.codes(), (200, 0));
-    assert!(port.clients.drained(Duration::from_secs(1)).await);
-    client.closed().await;
+    assert!(port.clients.wait_for_tasks(Duration::from_secs(1)).await);
+    client.wait_until_closed().await;
     // New clients are rejected with the reason.
     let mut late = port.client().await;
-    let Outcome::Status(status, why) = late.health().await else {
+    let CallOutcome::Status(status, why) = late.health_check().await else {
         panic!("it is served");
     };
     assert_eq!((&*status, &*why), ("14", "this node is stopping"));
     assert_eq!(late.try_stream().await.err().as_deref(), Some("14"));
     port.network.begin();
-    assert!(port.network.drained(Duration::from_secs(20)).await);
+    assert!(port.network.wait_for_tasks(Duration::from_secs(20)).await);
 }
 
 /// Without special handling, such a stream would delay shutdown until the timeout, because there is no registered
 /// client whose stream could be ended.
 #[tokio::test(start_paused = true)]
 async fn unregistered_stream_does_not_delay_shutdown() {
-    let port = Port::open();
+    let port = TestGrpcPort::open();
     let mut client = port.client().await;
     let mut stream = client.stream().await;
-    let begun = Instant::now();
+    let started = Instant::now();
     port.clients.begin();
     assert!(stream.next().await.is_none());
-    client.closed().await;
-    assert!(port.clients.drained(Duration::from_secs(20)).await);
-    assert_eq!(begun.elapsed(), Duration::ZERO);
+    client.wait_until_closed().await;
+    assert!(port.clients.wait_for_tasks(Duration::from_secs(20)).await);
+    assert_eq!(started.elapsed(), Duration::ZERO);
 }

@@ -15,30 +15,39 @@ use super::support::*;
 use crate::grpc::body::BODIES_BYTES_MAX;
 
 #[tokio::test(start_paused = true)]
-async fn error_codes_follow_contract_order() {
-    let port = Port::open();
+async fn request_checks_run_in_nacos_order() {
+    let port = TestGrpcPort::open();
     let mut stranger = port.client().await;
     // Before the registration: requests between nodes, unknown types, and requests that need a registration.
     assert_eq!(
-        stranger.call_as("DistroDataRequest", b"no json").await.codes(),
+        stranger
+            .call_with_type("DistroDataRequest", b"no json")
+            .await
+            .codes(),
         (502, 502)
     );
     assert_eq!(
-        stranger.call_as("LockOperationRequest", b"no json").await.codes(),
+        stranger
+            .call_with_type("LockOperationRequest", b"no json")
+            .await
+            .codes(),
         (302, 302)
     );
-    assert_eq!(stranger.call_as("", b"{}").await.codes(), (302, 302));
+    assert_eq!(stranger.call_with_type("", b"{}").await.codes(), (302, 302));
     assert_eq!(
-        stranger.raw(framed(b"", false)).await.codes(),
+        stranger.send_raw(encode_grpc_frame(b"", false)).await.codes(),
         (302, 302),
         "no metadata at all"
     );
     assert_eq!(
-        stranger.call_as("ConfigQueryRequest", b"no json").await.codes(),
+        stranger
+            .call_with_type("ConfigQueryRequest", b"no json")
+            .await
+            .codes(),
         (301, 301)
     );
     // After the registration, the body is parsed.
-    let (mut client, _stream, _) = port.registered().await;
+    let (mut client, _stream, _) = port.registered_client().await;
     for body in [
         &b""[..],
         b"null",
@@ -48,25 +57,28 @@ async fn error_codes_follow_contract_order() {
         b"{\"dataId\":{}}",
         b"\xff\xfe{}",
     ] {
-        let codes = client.call_as("ConfigQueryRequest", body).await.codes();
+        let codes = client.call_with_type("ConfigQueryRequest", body).await.codes();
         assert_eq!(codes, (502, 502), "{body:?}");
     }
     assert_eq!(
-        client.call_as("ServerReloadRequest", b"{}").await.codes(),
+        client.call_with_type("ServerReloadRequest", b"{}").await.codes(),
         (502, 502)
     );
-    assert_eq!(client.health().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.codes(), (200, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn unsupported_ai_request_is_rejected_with_expected_type() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
     for (asked, answered) in [
         ("QueryPromptRequest", "QueryPromptResponse"),
         ("BatchAgentEndpointRequest", "AgentEndpointResponse"),
     ] {
-        let answer = client.call_as(asked, br#"{"requestId":"7"}"#).await.answer();
+        let answer = client
+            .call_with_type(asked, br#"{"requestId":"7"}"#)
+            .await
+            .expect_response();
         assert_eq!(answer.type_name(), answered);
         let body = json(&answer);
         assert_eq!(
@@ -79,15 +91,15 @@ async fn unsupported_ai_request_is_rejected_with_expected_type() {
 
 #[tokio::test(start_paused = true)]
 async fn failures_use_response_type_that_clients_expect() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
     let mut tell = async |name: &'static str| {
         let request = ConfigRemoveRequest {
             request_id: Some("7".into()),
             data_id: name.into(),
             ..ConfigRemoveRequest::default()
         };
-        let answer = client.call(&request).await.answer();
+        let answer = client.call(&request).await.expect_response();
         let body = json(&answer);
         assert_eq!(body["requestId"], "7");
         (
@@ -114,69 +126,84 @@ async fn failures_use_response_type_that_clients_expect() {
 
 #[tokio::test(start_paused = true)]
 async fn handler_panic_returns_error_and_next_request_succeeds() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
     let panics = ConfigQueryRequest {
         data_id: "x".into(),
         ..ConfigQueryRequest::default()
     };
     assert_eq!(client.call(&panics).await.codes(), (500, 500));
     assert_eq!(port.metrics.panics.load(Relaxed), 1);
-    assert_eq!(client.health().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.codes(), (200, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn malformed_message_fails_only_its_request() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
     assert_eq!(
-        client.raw(Bytes::from_static(b"\x07garbage")).await.status(),
+        client.send_raw(Bytes::from_static(b"\x07garbage")).await.status(),
         "13"
     );
-    assert_eq!(client.raw(framed(b"\xff\xff\xff\xff", false)).await.status(), "3");
     assert_eq!(
         client
-            .raw(Bytes::from_static(b"\x00\xff\xff\xff\xff"))
+            .send_raw(encode_grpc_frame(b"\xff\xff\xff\xff", false))
+            .await
+            .status(),
+        "3"
+    );
+    assert_eq!(
+        client
+            .send_raw(Bytes::from_static(b"\x00\xff\xff\xff\xff"))
             .await
             .status(),
         "8"
     );
     // A compressed message without an announced compression.
-    assert_eq!(client.raw(framed(b"x", true)).await.status(), "12");
+    assert_eq!(
+        client.send_raw(encode_grpc_frame(b"x", true)).await.status(),
+        "12"
+    );
     let brotli = [("grpc-encoding", "br")];
-    assert_eq!(client.raw_with(&brotli, framed(b"x", true)).await.status(), "12");
+    assert_eq!(
+        client
+            .send_raw_with_headers(&brotli, encode_grpc_frame(b"x", true))
+            .await
+            .status(),
+        "12"
+    );
     // A stream that ends within a message.
     assert_eq!(
         client
-            .raw(Bytes::from_static(b"\x00\x00\x00\x00\x09half"))
+            .send_raw(Bytes::from_static(b"\x00\x00\x00\x00\x09half"))
             .await
             .status(),
         "1"
     );
-    assert_eq!(client.health().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.codes(), (200, 0));
     assert_eq!(port.metrics.malformed.load(Relaxed), 5);
 }
 
 #[tokio::test(start_paused = true)]
 async fn gzip_is_accepted_if_declared() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
     let plain = nacos::payload(&HealthCheckRequest::default());
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&plain).unwrap();
-    let frame = framed(&encoder.finish().unwrap(), true);
+    let frame = encode_grpc_frame(&encoder.finish().unwrap(), true);
     let gzip = [("grpc-encoding", "gzip")];
-    assert_eq!(client.raw_with(&gzip, frame).await.codes(), (200, 0));
+    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.codes(), (200, 0));
     let mut bomb = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     bomb.write_all(&vec![0; 32 << 20]).unwrap();
-    let frame = framed(&bomb.finish().unwrap(), true);
-    assert_eq!(client.raw_with(&gzip, frame).await.status(), "8");
+    let frame = encode_grpc_frame(&bomb.finish().unwrap(), true);
+    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.status(), "8");
 }
 
 #[tokio::test(start_paused = true)]
 async fn ten_megabyte_messages_work_in_both_directions() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
     let large = ConfigRemoveRequest {
         tenant: "t".repeat(10_000_000).into(),
         ..ConfigRemoveRequest::default()
@@ -186,34 +213,34 @@ async fn ten_megabyte_messages_work_in_both_directions() {
         data_id: "10000000".into(),
         ..ConfigQueryRequest::default()
     };
-    let answer = client.call(&query).await.answer();
+    let answer = client.call(&query).await.expect_response();
     assert_eq!(json(&answer)["content"].as_str().map(str::len), Some(10_000_000));
 }
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_request_times_out() {
-    let port = Port::open();
+    let port = TestGrpcPort::open();
     let mut client = port.client().await;
-    let (response, mut body) = client.begin("/Request/request", &[]).await.unwrap();
+    let (response, mut body) = client.send_headers("/Request/request", &[]).await.unwrap();
     body.send_data(Bytes::from_static(b"\x00\x00\x00"), false)
         .unwrap();
-    let begun = Instant::now();
+    let started = Instant::now();
     let head = response.await.unwrap();
     assert_eq!(head.headers()["grpc-status"], "4");
-    assert_eq!(begun.elapsed(), Duration::from_secs(30));
+    assert_eq!(started.elapsed(), Duration::from_secs(30));
 }
 
 /// Rapid reset: requests that are cancelled immediately. The connection may be closed as a result, but other
 /// connections are not affected and no task leaks.
 #[tokio::test(start_paused = true)]
 async fn rapid_reset_does_not_affect_other_connections() {
-    let port = Port::open();
-    let (mut other, _stream, _) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut other, _stream, _) = port.registered_client().await;
     let mut client = port.client().await;
     let frame = nacos::request_frame(&HealthCheckRequest::default(), &[], "");
     let mut sent = 0;
     for _ in 0..10_000 {
-        let Ok((response, mut body)) = client.begin("/Request/request", &[]).await else {
+        let Ok((response, mut body)) = client.send_headers("/Request/request", &[]).await else {
             break;
         };
         let _ = body.send_data(frame.clone(), true);
@@ -221,7 +248,7 @@ async fn rapid_reset_does_not_affect_other_connections() {
         drop(response);
         sent += 1;
         if sent % 100 == 0 {
-            assert_eq!(other.health().await.codes(), (200, 0));
+            assert_eq!(other.health_check().await.codes(), (200, 0));
         }
     }
     drop(client);
@@ -232,12 +259,12 @@ async fn rapid_reset_does_not_affect_other_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn non_http2_connection_is_closed() {
-    let port = Port::open();
-    let mut wire = port.wire();
+    let port = TestGrpcPort::open();
+    let mut wire = port.open_connection();
     wire.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")
         .await
         .unwrap();
-    let mut silent = port.wire();
+    let mut silent = port.open_connection();
     let mut end = Vec::new();
     let read = tokio::io::AsyncReadExt::read_to_end(&mut wire, &mut end).await;
     assert!(read.is_ok());
@@ -248,31 +275,37 @@ async fn non_http2_connection_is_closed() {
 
 #[tokio::test(start_paused = true)]
 async fn malformed_stream_messages_affect_only_their_stream() {
-    let port = Port::open();
-    let (mut client, mut stream, ours) = port.registered().await;
-    stream.send_as("Unknown", b"{}").await;
-    stream.send_as("Unknown", b"no json").await;
-    stream.raw(framed(b"\xff\xff", false)).await.unwrap();
-    assert_eq!(client.health().await.codes(), (200, 0));
+    let port = TestGrpcPort::open();
+    let (mut client, mut stream, ours) = port.registered_client().await;
+    stream.send_with_type("Unknown", b"{}").await;
+    stream.send_with_type("Unknown", b"no json").await;
+    stream
+        .send_raw(encode_grpc_frame(b"\xff\xff", false))
+        .await
+        .unwrap();
+    assert_eq!(client.health_check().await.codes(), (200, 0));
     assert!(!ours.is_unregistered());
     // This message is longer than any valid one, so the rest of the stream cannot be read.
     stream
-        .raw(Bytes::from_static(b"\x00\x7f\xff\xff\xff"))
+        .send_raw(Bytes::from_static(b"\x00\x7f\xff\xff\xff"))
         .await
         .unwrap();
     assert!(stream.next().await.is_none());
-    client.closed().await;
+    client.wait_until_closed().await;
     assert!(ours.is_unregistered());
 }
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_request_bytes_are_limited_per_connection() {
-    let port = Port::open();
-    let (mut greedy, _stream, _) = port.registered().await;
-    let mut begun = Vec::new();
+    let port = TestGrpcPort::open();
+    let (mut greedy, _stream, _) = port.registered_client().await;
+    let mut started = Vec::new();
     for _ in 0..40 {
-        let (response, mut body) = greedy.begin("/Request/request", &[]).await.expect("a stream");
-        let mut half = framed(&vec![b'x'; 1 << 20], false).slice(..1 << 20);
+        let (response, mut body) = greedy
+            .send_headers("/Request/request", &[])
+            .await
+            .expect("a stream");
+        let mut half = encode_grpc_frame(&vec![b'x'; 1 << 20], false).slice(..1 << 20);
         let sent = async {
             while !half.is_empty() {
                 body.reserve_capacity(half.len());
@@ -287,11 +320,11 @@ async fn incomplete_request_bytes_are_limited_per_connection() {
             }
         };
         sent.await;
-        begun.push((response, body));
+        started.push((response, body));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
     let mut refused = 0;
-    for (response, _body) in begun {
+    for (response, _body) in started {
         let answer = tokio::time::timeout(Duration::from_millis(1), response).await;
         if let Ok(Ok(answer)) = answer {
             assert_eq!(answer.headers()["grpc-status"], "8");
@@ -302,81 +335,84 @@ async fn incomplete_request_bytes_are_limited_per_connection() {
         refused >= 8,
         "40 MiB where there is room for 32: {refused} refused"
     );
-    let (mut other, _stream, _) = port.registered().await;
-    assert_eq!(other.health().await.codes(), (200, 0));
+    let (mut other, _stream, _) = port.registered_client().await;
+    assert_eq!(other.health_check().await.codes(), (200, 0));
 }
 
 /// A `ConnectionSetupRequest` message, split into two halves.
-fn halves(bytes: usize) -> (Bytes, Bytes) {
-    let whole = framed(&vec![0xff; bytes], false);
+fn split_setup_message(bytes: usize) -> (Bytes, Bytes) {
+    let whole = encode_grpc_frame(&vec![0xff; bytes], false);
     let half = whole.len() / 2;
     (whole.slice(..half), whole.slice(half..))
 }
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_stream_message_is_counted_and_times_out() {
-    let port = Port::open();
-    let whole_room = || port.gateway.bodies.take(BODIES_BYTES_MAX).is_some();
+    let port = TestGrpcPort::open();
+    let whole_room = || port.gateway.bodies.try_reserve(BODIES_BYTES_MAX).is_some();
     let mut client = port.client().await;
     let mut stream = client.stream().await;
-    let begun = Instant::now();
-    let (first, second) = halves(1 << 19);
+    let started = Instant::now();
+    let (first, second) = split_setup_message(1 << 19);
     // The message arrives slowly, but before the timeout.
     for _ in 0..2 {
-        stream.raw(first.clone()).await.unwrap();
+        stream.send_raw(first.clone()).await.unwrap();
         tokio::time::sleep(Duration::from_secs(20)).await;
         assert!(!whole_room(), "it is counted");
-        stream.raw(second.clone()).await.unwrap();
+        stream.send_raw(second.clone()).await.unwrap();
         tokio::time::sleep(Duration::from_millis(1)).await;
         assert!(whole_room(), "a message that is whole is not kept");
     }
     // This time the message is not complete before the timeout, although single bytes keep arriving.
     let waited = Instant::now();
-    stream.raw(first).await.unwrap();
+    stream.send_raw(first).await.unwrap();
     for byte in 0..3 {
         tokio::time::sleep(Duration::from_secs(9)).await;
-        stream.raw(second.slice(byte..=byte)).await.unwrap();
+        stream.send_raw(second.slice(byte..=byte)).await.unwrap();
     }
     assert!(stream.next().await.is_none());
     assert_eq!(waited.elapsed(), Duration::from_secs(30));
-    client.closed().await;
-    assert!(whole_room() && begun.elapsed() < Duration::from_secs(75));
+    client.wait_until_closed().await;
+    assert!(whole_room() && started.elapsed() < Duration::from_secs(75));
 }
 
 #[tokio::test(start_paused = true)]
 async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
-    let port = Port::open();
-    let (mut innocent, mut acknowledging, ours) = port.registered().await;
-    let (mut other, mut large, theirs) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (mut innocent, mut acknowledging, ours) = port.registered_client().await;
+    let (mut other, mut large, theirs) = port.registered_client().await;
     let _all = port
         .gateway
         .bodies
-        .take(BODIES_BYTES_MAX)
+        .try_reserve(BODIES_BYTES_MAX)
         .expect("nobody has any");
-    let (first, second) = halves(1 << 10);
-    acknowledging.raw(first).await.unwrap();
-    assert_eq!(innocent.health().await.codes(), (200, 0));
-    acknowledging.raw(second).await.unwrap();
-    large.raw(halves(64 << 10).0).await.unwrap();
+    let (first, second) = split_setup_message(1 << 10);
+    acknowledging.send_raw(first).await.unwrap();
+    assert_eq!(innocent.health_check().await.codes(), (200, 0));
+    acknowledging.send_raw(second).await.unwrap();
+    large.send_raw(split_setup_message(64 << 10).0).await.unwrap();
     assert!(large.next().await.is_none());
-    other.health().await;
+    other.health_check().await;
     assert!(theirs.is_unregistered() && !ours.is_unregistered());
 }
 
 #[tokio::test(start_paused = true)]
 async fn declared_length_is_reserved_before_data_arrives() {
-    let port = Port::open();
-    let (mut client, _stream, _) = port.registered().await;
-    let mut begun = Vec::new();
+    let port = TestGrpcPort::open();
+    let (mut client, _stream, _) = port.registered_client().await;
+    let mut started = Vec::new();
     for _ in 0..600 {
-        let (response, mut body) = client.begin("/Request/request", &[]).await.expect("a stream");
-        let sent = body.send_data(framed(&[0; 1 << 16], false).slice(..9), false);
+        let (response, mut body) = client
+            .send_headers("/Request/request", &[])
+            .await
+            .expect("a stream");
+        let sent = body.send_data(encode_grpc_frame(&[0; 1 << 16], false).slice(..9), false);
         sent.expect("the window has room");
-        begun.push((response, body));
+        started.push((response, body));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
     let mut refused = 0;
-    for (response, _body) in begun {
+    for (response, _body) in started {
         let answer = tokio::time::timeout(Duration::from_millis(1), response).await;
         refused += usize::from(answer.is_ok());
     }

@@ -24,8 +24,8 @@ async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
 /// 200.
 #[tokio::test(start_paused = true)]
 async fn ack_is_matched_by_id_regardless_of_type() {
-    let port = Port::open();
-    let (_client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (_client, mut stream, ours) = port.registered_client().await;
     let (first, second, ()) = tokio::join!(notify(&ours, "a"), notify(&ours, "b"), async {
         let (a, b) = (stream.next().await.unwrap(), stream.next().await.unwrap());
         assert_eq!(
@@ -34,13 +34,13 @@ async fn ack_is_matched_by_id_regardless_of_type() {
         );
         assert!(json(&a)["headers"].is_object());
         stream
-            .send_as(
+            .send_with_type(
                 "NotifySubscriberResponse",
                 br#"{"requestId":"999","resultCode":200}"#,
             )
             .await;
         stream
-            .send_as("NotifySubscriberResponse", br#"{"resultCode":200}"#)
+            .send_with_type("NotifySubscriberResponse", br#"{"resultCode":200}"#)
             .await;
         stream.acknowledge(&b, "NotifySubscriberResponse", 500).await;
         stream.acknowledge(&a, "NotifySubscriberResponse", 200).await;
@@ -51,22 +51,22 @@ async fn ack_is_matched_by_id_regardless_of_type() {
 
 #[tokio::test(start_paused = true)]
 async fn ack_without_result_fails_and_missing_ack_times_out() {
-    let port = Port::open();
-    let (_client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (_client, mut stream, ours) = port.registered_client().await;
     let (refused, ()) = tokio::join!(notify(&ours, "a"), async {
         let push = stream.next().await.unwrap();
         let id = json(&push)["requestId"].as_str().unwrap().to_owned();
         stream
-            .send_as(
+            .send_with_type(
                 "ConfigChangeNotifyResponse",
                 format!(r#"{{"requestId":"{id}"}}"#).as_bytes(),
             )
             .await;
     });
     assert!(matches!(refused, Err(PushError::Refused { .. })));
-    let begun = Instant::now();
+    let started = Instant::now();
     assert_eq!(notify(&ours, "b").await, Err(PushError::Late));
-    assert_eq!(begun.elapsed(), ACK_TIMEOUT);
+    assert_eq!(started.elapsed(), ACK_TIMEOUT);
     let push = stream.next().await.unwrap();
     stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     let pushes = &port.metrics.pushes;
@@ -76,28 +76,28 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
 /// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.
 #[tokio::test(start_paused = true)]
 async fn large_push_does_not_time_out_while_client_reads() {
-    const MANY: usize = 3 << 20;
-    const FEW: usize = 6 * (32 << 10);
-    let port = Port::open();
-    let (mut client, mut stream, ours) = port.registered().await;
+    const LARGE_PUSH_BYTES: usize = 3 << 20;
+    const SMALL_PUSH_BYTES: usize = 6 * (32 << 10);
+    let port = TestGrpcPort::open();
+    let (mut client, mut stream, ours) = port.registered_client().await;
     let push = |bytes| {
         let message = |id| ConfigChangeNotifyRequest {
             request_id: Some(id),
             ..ConfigChangeNotifyRequest::default()
         };
         let list = bytes::Bytes::from(format!("\"{}\"", "i".repeat(bytes)));
-        ours.push_with(ACK_TIMEOUT, message, "serviceInfo", list.into())
+        ours.push_with_json_field(ACK_TIMEOUT, message, "serviceInfo", list.into())
     };
-    let (pushed, ()) = tokio::join!(push(MANY), async {
+    let (pushed, ()) = tokio::join!(push(LARGE_PUSH_BYTES), async {
         // The client's window is smaller than the push, so most of it cannot be sent yet.
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         let push = stream.next().await.unwrap();
-        assert_eq!(client.health().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.codes(), (200, 0));
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         stream.acknowledge(&push, "NotifySubscriberResponse", 200).await;
     });
     assert_eq!(pushed, Ok(()));
-    let (late, sent) = tokio::join!(push(FEW), async {
+    let (late, sent) = tokio::join!(push(SMALL_PUSH_BYTES), async {
         tokio::time::sleep(ACK_TIMEOUT).await;
         assert!(stream.next().await.is_some());
         Instant::now()
@@ -109,8 +109,8 @@ async fn large_push_does_not_time_out_while_client_reads() {
 
 #[tokio::test(start_paused = true)]
 async fn pending_push_fails_on_disconnect() {
-    let port = Port::open();
-    let (client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (client, mut stream, ours) = port.registered_client().await;
     let (gone, ()) = tokio::join!(notify(&ours, "a"), async {
         assert!(stream.next().await.is_some());
         client.driver.abort();
@@ -123,16 +123,16 @@ async fn pending_push_fails_on_disconnect() {
 /// client, and is eventually disconnected.
 #[tokio::test(start_paused = true)]
 async fn stalled_client_delays_no_other() {
-    let port = Port::open();
-    let (stuck_client, _stuck_stream, stuck) = port.registered().await;
-    let (_client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (stuck_client, _stuck_stream, stuck) = port.registered_client().await;
+    let (_client, mut stream, ours) = port.registered_client().await;
     // The client's connection is no longer polled, so received bytes stay unread.
     let driver = stuck_client.driver;
     driver.abort();
     drop(driver.await);
     // Aborting the task would close the connection, which another test covers. This test needs an open connection that
     // is never read.
-    let wire = port.wire();
+    let wire = port.open_connection();
     let mut builder = h2::client::Builder::new();
     builder
         .initial_window_size(1 << 30)
@@ -145,10 +145,10 @@ async fn stalled_client_delays_no_other() {
     };
     let (mut mute_stream, mute) = tokio::select! {
         registered = async {
-            let id = client.check().await;
+            let id = client.server_check().await;
             let mut stream = client.stream().await;
-            stream.send(&setup()).await;
-            assert_eq!(client.health().await.codes(), (200, 0));
+            stream.send(&setup_request()).await;
+            assert_eq!(client.health_check().await.codes(), (200, 0));
             (stream, port.gateway.connections().find(&id).unwrap())
         } => registered,
         ended = &mut connection => panic!("{ended:?}"),
@@ -171,17 +171,17 @@ async fn stalled_client_delays_no_other() {
         "{busy} of 200 were not sent: 64 KiB are on the wire, few more wait"
     );
     // Other clients are not affected.
-    let begun = Instant::now();
+    let started = Instant::now();
     let (pushed, ()) = tokio::join!(notify(&ours, "a"), async {
         let push = stream.next().await.unwrap();
         stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     });
-    assert_eq!((pushed, begun.elapsed()), (Ok(()), Duration::ZERO));
+    assert_eq!((pushed, started.elapsed()), (Ok(()), Duration::ZERO));
     // The client is disconnected after even the liveness probe could not be sent.
-    let begun = Instant::now();
+    let started = Instant::now();
     while !mute.is_unregistered() {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert!(begun.elapsed() < Duration::from_secs(40));
+        assert!(started.elapsed() < Duration::from_secs(40));
     }
     drop((connection, mute_stream.out.send_data(bytes::Bytes::new(), true)));
 }
@@ -189,11 +189,11 @@ async fn stalled_client_delays_no_other() {
 /// The stream's window is small, but the socket has free space. Messages that do not fit are queued and sent in order.
 #[tokio::test(start_paused = true)]
 async fn small_window_delays_pushes_and_preserves_order() {
-    let port = Port::open();
+    let port = TestGrpcPort::open();
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(1_000);
-    let client = Client::with(builder, port.wire()).await;
-    let (_client, mut stream, id) = client.registered().await;
+    let client = Client::from_builder(builder, port.open_connection()).await;
+    let (_client, mut stream, id) = client.register_connection().await;
     let ours = port.gateway.connections().find(&id).unwrap();
     let mut sent = 0;
     for n in 0..1_000 {
@@ -215,14 +215,14 @@ async fn small_window_delays_pushes_and_preserves_order() {
         let push = stream.next().await.unwrap();
         assert_eq!(json(&push)["dataId"].as_str(), Some(n.to_string().as_str()));
     }
-    assert!(ours.pushes.queue().stuck_for_ms() == 0);
+    assert!(ours.pushes.queue().stall_duration_ms() == 0);
 }
 
 /// A push of ten megabytes reaches a client with a small window if no other message is waiting.
 #[tokio::test(start_paused = true)]
 async fn maximum_size_push_is_delivered() {
-    let port = Port::open();
-    let (_client, mut stream, ours) = port.registered().await;
+    let port = TestGrpcPort::open();
+    let (_client, mut stream, ours) = port.registered_client().await;
     let long = "d".repeat(10_000_000);
     let pushed = ours.push_unacknowledged(|id| ConfigChangeNotifyRequest {
         request_id: Some(id),

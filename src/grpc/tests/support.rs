@@ -13,8 +13,10 @@ use proto::nacos::config::{
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::grpc::Gateway;
-use crate::grpc::dispatch::{Call, Failure, Row, Table, rows};
-pub(super) use ::support::grpc_client::{Client, Outcome, Stream, framed, json, setup};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, HandlerTable, rows};
+pub(super) use ::support::grpc_client::{
+    CallOutcome, Client, Stream, encode_grpc_frame, json, setup_request,
+};
 use engine::error::Error;
 use engine::listener::ConnectionStreamKind;
 use engine::listener::{Limits, Listener, Server};
@@ -26,7 +28,7 @@ use engine::tls::Tls;
 const SOCKET_BYTES: usize = 64 << 10;
 
 /// The gRPC port of a node without services.
-pub(super) struct Port {
+pub(super) struct TestGrpcPort {
     pub gateway: Arc<Gateway>,
     pub metrics: Arc<Grpc>,
     server: Arc<Server>,
@@ -34,21 +36,21 @@ pub(super) struct Port {
     pub network: Shutdown,
 }
 
-impl Port {
+impl TestGrpcPort {
     /// A node that has loaded its data.
-    pub(super) fn open() -> Port {
-        let port = Port::loading();
+    pub(super) fn open() -> TestGrpcPort {
+        let port = TestGrpcPort::loading();
         port.gateway.readiness.set_current();
         port
     }
 
     /// A node that has not loaded its data yet.
-    pub(super) fn loading() -> Port {
+    pub(super) fn loading() -> TestGrpcPort {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
         let metrics = Arc::new(Grpc::new(ROWS.iter().map(|row| row.name)));
-        let gateway = Gateway::with(
+        let gateway = Gateway::from_parts(
             None,
-            Table::new(ROWS.iter()),
+            HandlerTable::new(ROWS.iter()),
             metrics.clone(),
             true,
             clients.clone(),
@@ -65,7 +67,7 @@ impl Port {
         );
         let server = Arc::new(server);
         drop(network.spawn(server.clone().forward_stop_signals()));
-        Port {
+        TestGrpcPort {
             gateway,
             metrics,
             server,
@@ -75,8 +77,8 @@ impl Port {
     }
 
     /// A node that has loaded its data, listening on a real socket.
-    pub(super) fn on_socket(tls: Option<Arc<Tls>>) -> (Port, SocketAddr) {
-        let port = Port::open();
+    pub(super) fn on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcPort, SocketAddr) {
+        let port = TestGrpcPort::open();
         let listener = Listener::bind(([127, 0, 0, 1], 0).into(), Limits::default()).expect("a free port");
         let address = listener.local_address();
         listener.with_tls(tls).serve(
@@ -90,9 +92,9 @@ impl Port {
     }
 
     /// The client side of a new connection. Each connection has a different client port.
-    pub(super) fn wire(&self) -> tokio::io::DuplexStream {
-        static PORT: AtomicU64 = AtomicU64::new(1);
-        let port = 10_000 + (PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
+    pub(super) fn open_connection(&self) -> tokio::io::DuplexStream {
+        static NEXT_CLIENT_PORT: AtomicU64 = AtomicU64::new(1);
+        let port = 10_000 + (NEXT_CLIENT_PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
         let (ours, theirs) = tokio::io::duplex(SOCKET_BYTES);
         let (remote, local) = (([10, 0, 0, 9], port).into(), ([127, 0, 0, 1], 9848).into());
         self.server
@@ -101,18 +103,18 @@ impl Port {
     }
 
     pub(super) async fn client(&self) -> Client {
-        Client::over(self.wire()).await
+        Client::from_stream(self.open_connection()).await
     }
 
     /// A registered client, with the server's view of it.
-    pub(super) async fn registered(&self) -> (Client, Stream, Arc<crate::grpc::Client>) {
-        let (client, stream, id) = self.client().await.registered().await;
+    pub(super) async fn registered_client(&self) -> (Client, Stream, Arc<crate::grpc::Client>) {
+        let (client, stream, id) = self.client().await.register_connection().await;
         let ours = self.gateway.connections().find(&id).expect("it is registered");
         (client, stream, ours)
     }
 }
 
-const ROWS: &[Row] = rows! {
+const ROWS: &[HandlerEntry] = rows! {
     HealthCheckRequest => HealthCheckResponse: health;
     ConfigQueryRequest => ConfigQueryResponse: query;
     ConfigPublishRequest => ConfigPublishResponse: publish;

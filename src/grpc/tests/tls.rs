@@ -65,15 +65,15 @@ fn fixture(name: &str) -> std::path::PathBuf {
 }
 
 /// Copies the certificate and key of a fixture to the paths that the server reads.
-fn install(files: &Files, name: &str) {
+fn install_certificate(files: &Files, name: &str) {
     std::fs::copy(fixture(&format!("{name}.cert.pem")), &files.certificates).expect("a copy");
     std::fs::copy(fixture(&format!("{name}.key.pem")), &files.key).expect("a copy");
 }
 
-fn tls_files_in(folder: &Path) -> Files {
+fn tls_file_paths(dir: &Path) -> Files {
     Files {
-        certificates: folder.join("cert.pem"),
-        key: folder.join("key.pem"),
+        certificates: dir.join("cert.pem"),
+        key: dir.join("key.pem"),
         client_authorities: None,
     }
 }
@@ -91,28 +91,32 @@ async fn connect(address: std::net::SocketAddr, expected: &str) -> Result<Client
     let stream = TcpStream::connect(address).await?;
     let name = ServerName::try_from("localhost").expect("a name");
     let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
-    Ok(Client::over(stream).await)
+    Ok(Client::from_stream(stream).await)
 }
 
 #[tokio::test]
 async fn tls_and_plaintext_share_port_and_certificate_reloads() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = tls_files_in(folder.path());
-    install(&files, "first");
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = tls_file_paths(dir.path());
+    install_certificate(&files, "first");
     let tls = Arc::new(Tls::load(files.clone(), Protocol::Http2).expect("a certificate"));
-    let (port, address) = Port::on_socket(Some(tls.clone()));
-    let (mut clear, _clear_stream, _) = Client::connect(address).await.registered().await;
+    let (port, address) = TestGrpcPort::on_socket(Some(tls.clone()));
+    let (mut clear, _clear_stream, _) = Client::connect(address).await.register_connection().await;
     let encrypted = connect(address, "first").await.expect("a connection");
-    let (mut encrypted, _stream, _) = encrypted.registered().await;
+    let (mut encrypted, _stream, _) = encrypted.register_connection().await;
     assert_eq!(port.gateway.connections().len(), 2);
     assert!(connect(address, "second").await.is_err());
 
-    install(&files, "second");
+    install_certificate(&files, "second");
     tls.reload().expect("it is read");
     assert!(connect(address, "first").await.is_err());
     let renewed = connect(address, "second").await.expect("a connection");
-    let (_renewed, _renewed_stream, _) = renewed.registered().await;
-    assert_eq!(encrypted.health().await.codes(), (200, 0), "what is open stays");
+    let (_renewed, _renewed_stream, _) = renewed.register_connection().await;
+    assert_eq!(
+        encrypted.health_check().await.codes(),
+        (200, 0),
+        "what is open stays"
+    );
 
     std::fs::write(&files.key, "no key").expect("it is written");
     assert!(tls.reload().expect_err("it is no key").contains("key.pem"));
@@ -120,43 +124,47 @@ async fn tls_and_plaintext_share_port_and_certificate_reloads() {
         connect(address, "second").await.is_ok(),
         "what was in use stays in use"
     );
-    assert_eq!(clear.health().await.codes(), (200, 0));
+    assert_eq!(clear.health_check().await.codes(), (200, 0));
 }
 
 /// A request without TLS is rejected with a reason for the client's log, and the connection is closed. (Peers without
 /// TLS are accepted, see `listener::tests`.)
 #[tokio::test]
 async fn plaintext_is_rejected_when_tls_is_required() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = tls_files_in(folder.path());
-    install(&files, "first");
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = tls_file_paths(dir.path());
+    install_certificate(&files, "first");
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
-        .required(true);
-    let (port, address) = Port::on_socket(Some(Arc::new(tls)));
+        .with_required(true);
+    let (port, address) = TestGrpcPort::on_socket(Some(Arc::new(tls)));
     let mut clear = Client::connect(address).await;
-    let refused = clear.health().await.status();
+    let refused = clear.health_check().await.status();
     assert!(refused.starts_with('7'), "{refused}");
-    clear.closed().await;
+    clear.wait_until_closed().await;
     assert!(port.gateway.connections().is_empty());
-    let (mut encrypted, _stream, _) = connect(address, "first").await.expect("TLS").registered().await;
-    assert_eq!(encrypted.health().await.codes(), (200, 0));
+    let (mut encrypted, _stream, _) = connect(address, "first")
+        .await
+        .expect("TLS")
+        .register_connection()
+        .await;
+    assert_eq!(encrypted.health_check().await.codes(), (200, 0));
 }
 
 #[tokio::test]
 async fn tls_connection_is_closed_without_certificate() {
-    let (_port, address) = Port::on_socket(None);
+    let (_port, address) = TestGrpcPort::on_socket(None);
     assert!(connect(address, "first").await.is_err());
-    Client::connect(address).await.registered().await;
+    Client::connect(address).await.register_connection().await;
 }
 
 #[test]
 fn invalid_tls_files_are_reported() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let files = tls_files_in(folder.path());
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = tls_file_paths(dir.path());
     let missing = Tls::load(files.clone(), Protocol::Http2).expect_err("there is none");
     assert!(missing.to_string().contains("cert.pem"), "{missing}");
-    install(&files, "first");
+    install_certificate(&files, "first");
     std::fs::copy(fixture("second.key.pem"), &files.key).expect("a copy");
     assert!(matches!(
         Tls::load(files.clone(), Protocol::Http2),

@@ -8,7 +8,7 @@ use crate::http::reply;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::access::audit::AuditFilter;
 use crate::service::activity::ActivityFilter;
-use crate::service::search::SearchText;
+use crate::service::search::SearchPattern;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -26,7 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 fn search(call: Call<'_>) -> Result<HandlerOutput> {
     let (wanted, (below, size)) = (audit_filter(&call.params)?, page(&call.params)?);
-    call.reply_searching(move |services| services.access.audit(&wanted, below, size))
+    call.reply_expensive_read(move |services| services.access.search_audit_log(&wanted, below, size))
 }
 
 /// Parses the page cursor (an exclusive upper bound for row numbers) and the page size.
@@ -38,14 +38,14 @@ fn page(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
 
 fn activity(call: Call<'_>) -> Result<HandlerOutput> {
     let (wanted, (below, size)) = (activity_filter(&call.params)?, page(&call.params)?);
-    let rights = call.rights();
-    call.reply_searching(move |services| services.activity(&rights, &wanted, below, size))
+    let rights = call.permissions();
+    call.reply_expensive_read(move |services| services.activity(&rights, &wanted, below, size))
 }
 
 fn export_activity(call: Call<'_>) -> Result<HandlerOutput> {
-    let (wanted, rights) = (activity_filter(&call.params)?, call.rights());
+    let (wanted, rights) = (activity_filter(&call.params)?, call.permissions());
     let services = Arc::clone(call.services);
-    call.reply_exporting(move || {
+    call.reply_export(move || {
         reply::json_lines(move |writer| services.export_activity(&rights, &wanted, writer))
     })
 }
@@ -58,7 +58,7 @@ fn activity_filter(params: &Params<'_>) -> Result<ActivityFilter> {
     });
     Ok(ActivityFilter {
         audit: audit_filter(params)?,
-        part: SearchText::substring(given("part").unwrap_or_default())?,
+        part: SearchPattern::substring(given("part").unwrap_or_default())?,
         namespace: given("namespaceId").map(NamespaceId::new),
         kinds: kinds.collect::<Result<_>>()?,
         name: given("name").map(str::to_owned),
@@ -71,17 +71,15 @@ fn activity_filter(params: &Params<'_>) -> Result<ActivityFilter> {
 fn export(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = audit_filter(&call.params)?;
     let services = Arc::clone(call.services);
-    call.reply_exporting(move || {
-        reply::json_lines(move |writer| services.access.export_audit(&wanted, writer))
-    })
+    call.reply_export(move || reply::json_lines(move |writer| services.access.export_audit(&wanted, writer)))
 }
 
 fn audit_filter(params: &Params<'_>) -> Result<AuditFilter> {
     let text = |name| params.get(name).unwrap_or_default();
     Ok(AuditFilter {
         user: text("user").to_owned(),
-        action: SearchText::substring(text("action"))?,
-        target: SearchText::substring(text("target"))?,
+        action: SearchPattern::substring(text("action"))?,
+        target: SearchPattern::substring(text("target"))?,
         from_ms: params.number("fromMs", "long")?,
         to_ms: params.number("toMs", "long")?,
     })

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::access::Area;
+use crate::service::access::ApiArea;
 use domain::access::{Kind, Resource};
 use domain::model::NamespaceId;
 use engine::clock;
@@ -15,14 +15,14 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 observed;
+    Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 list_unauthorized_requests;
     Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 logins;
-    Get    "/v3/console/rnacos/access/required"  Users Nothing V3 is_required;
-    Put    "/v3/console/rnacos/access/required"  Users Leader  V3 require;
+    Get    "/v3/console/rnacos/access/required"  Users Nothing V3 get_auth_required;
+    Put    "/v3/console/rnacos/access/required"  Users Leader  V3 set_auth_required;
     Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 tokens;
     Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
     Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
-    Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective;
+    Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective_permissions;
 };
 
 /// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
@@ -30,16 +30,16 @@ pub(super) static ROWS: &[Route] = rows! {
 const OBSERVATION_WINDOW_MS: i64 = 6 * 3_600 * 1_000;
 
 /// Default validity of an API token, in days.
-const TOKEN_DAYS: u32 = 90;
+const DEFAULT_TOKEN_VALIDITY_DAYS: u32 = 90;
 
 /// Requests on all nodes that would be rejected if authentication were required.
-fn observed(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_unauthorized_requests(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         Ok(services
             .access
-            .with_others(&services.cluster.others)
-            .cluster_observed_requests()
+            .cluster_wide(&services.cluster.others)
+            .cluster_unauthorized_requests()
             .await)
     })
 }
@@ -47,10 +47,10 @@ fn observed(call: Call<'_>) -> Result<HandlerOutput> {
 /// Successful and failed logins on all nodes.
 fn logins(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         Ok(services
             .access
-            .with_others(&services.cluster.others)
+            .cluster_wide(&services.cluster.others)
             .cluster_logins()
             .await)
     })
@@ -73,18 +73,21 @@ pub(super) struct AuthSwitchJson {
     required: bool,
 }
 
-fn is_required(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let access = &call.services.access;
     call.reply(AuthRequirementJson {
-        required: access.requires_auth(Area::Applications),
+        required: access.requires_auth(ApiArea::Applications),
         set_by_environment: access.is_auth_set_locally(),
     })
 }
 
 /// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
 /// that would be rejected.
-fn require(call: Call<'_>) -> Result<HandlerOutput> {
-    let wanted = call.params.flag("required")?.ok_or(Error::missing("required"))?;
+fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
+    let wanted = call
+        .params
+        .flag("required")?
+        .ok_or(Error::missing_parameter("required"))?;
     let force = call.params.flag("force")?.unwrap_or(false);
     if call.services.access.is_auth_set_locally() {
         return Err(Error::Invalid(
@@ -93,12 +96,12 @@ fn require(call: Call<'_>) -> Result<HandlerOutput> {
         ));
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         if wanted && !force {
             let observed = services
                 .access
-                .with_others(&services.cluster.others)
-                .cluster_observed_requests()
+                .cluster_wide(&services.cluster.others)
+                .cluster_unauthorized_requests()
                 .await;
             let since = clock::wall_ms() - OBSERVATION_WINDOW_MS;
             let refused = observed
@@ -138,9 +141,12 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
         call.params.required("name")?.to_owned(),
         call.params.required("role")?.to_owned(),
     );
-    let days = call.params.number("days", "int")?.unwrap_or(TOKEN_DAYS);
+    let days = call
+        .params
+        .number("days", "int")?
+        .unwrap_or(DEFAULT_TOKEN_VALIDITY_DAYS);
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         let token = services
             .access
             .accounts
@@ -152,14 +158,14 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
     let name = call.params.required("name")?.to_owned();
-    super::changed(call, "delete token ok!", move |services, caller| async move {
+    super::run_access_change(call, "delete token ok!", move |services, caller| async move {
         services.access.accounts.revoke_api_token(&name, &caller).await
     })
 }
 
 /// Permissions of a user. With `type`, `namespaceId`, `groupName` and `name`, also whether the user may read and write
 /// this resource.
-fn effective(call: Call<'_>) -> Result<HandlerOutput> {
+fn effective_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let user = params.required("username")?;
     let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());

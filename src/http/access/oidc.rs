@@ -11,9 +11,9 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::http::{cookie, guard};
-use crate::service::access::{COOKIE_S, CallbackParams};
+use crate::service::access::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use engine::error::{Error, Result};
-use engine::settings::CALLBACKS;
+use engine::settings::CALLBACK_PATHS;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
@@ -24,51 +24,57 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Relative path from these routes to the console, which may be served under any prefix.
-const CONSOLE: &str = "../../../";
+const CONSOLE_RELATIVE_PATH: &str = "../../../";
 
 /// Redirects the browser to the provider. `page` is the console page to return to.
 fn oidc_login(call: Call<'_>) -> Result<HandlerOutput> {
-    let callback = callback(&call)?;
+    let callback = callback_url(&call)?;
     let page = call.params.get("page").unwrap_or("/").to_owned();
     if call.params.get("here").is_none() {
         // The provider always redirects back to the configured callback URL, so the cookie must be set for that
         // address.
-        let own = CALLBACKS.iter().find_map(|path| callback.strip_suffix(path));
+        let own = CALLBACK_PATHS.iter().find_map(|path| callback.strip_suffix(path));
         let page: String = form_urlencoded::byte_serialize(page.as_bytes()).collect();
         let there = format!(
             "{}/v3/auth/oidc/login?here=1&page={page}",
             own.unwrap_or_default()
         );
-        return Ok(HandlerOutput::Ready(redirect_to(&there)?));
+        return Ok(HandlerOutput::Ready(redirect_reply(&there)?));
     }
     let is_secure = callback.starts_with("https");
     let services = Arc::clone(call.services);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         match services.access.start_sso_login(&page).await {
             Ok(departure) => {
-                let mut reply = redirect_to(&departure.url)?;
+                let mut reply = redirect_reply(&departure.url)?;
                 let headers = reply.headers_mut();
-                cookie::set_sso_state_cookie(&services, &departure.cookie, COOKIE_S, is_secure, headers);
+                cookie::set_sso_state_cookie(
+                    &services,
+                    &departure.cookie,
+                    LOGIN_COOKIE_TTL_S,
+                    is_secure,
+                    headers,
+                );
                 Ok(reply)
             }
-            Err(why) => redirect_to(&login_page(CONSOLE, why.code())),
+            Err(why) => redirect_reply(&login_page(CONSOLE_RELATIVE_PATH, why.code())),
         }
     }))
 }
 
 /// Handles the callback from the provider.
 fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
-    let is_secure = callback(&call)?.starts_with("https");
-    let console = if call.route.path == CALLBACKS[1] {
+    let is_secure = callback_url(&call)?.starts_with("https");
+    let console = if call.route.path == CALLBACK_PATHS[1] {
         "../"
     } else {
-        CONSOLE
+        CONSOLE_RELATIVE_PATH
     };
     let cookie = cookie::sso_state(call.services, call.request).map(str::to_owned);
     let given = |name: &str| call.params.get(name).map(str::to_owned);
     let [state, code, error, issuer] = ["state", "code", "error", "iss"].map(given);
     let (services, from) = (Arc::clone(call.services), guard::address(call.request));
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let back = CallbackParams {
             cookie: cookie.as_deref(),
             state: state.as_deref(),
@@ -78,11 +84,11 @@ fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
         };
         let mut reply = match services.access.finish_sso_login(&back, from).await {
             Ok((welcome, page)) => {
-                let mut reply = redirect_to(&format!("{console}#{page}"))?;
+                let mut reply = redirect_reply(&format!("{console}#{page}"))?;
                 cookie::set_session_cookie(&services, &welcome.token, welcome.ttl_s, reply.headers_mut());
                 reply
             }
-            Err(why) => redirect_to(&login_page(console, why.code()))?,
+            Err(why) => redirect_reply(&login_page(console, why.code()))?,
         };
         cookie::set_sso_state_cookie(&services, "", 0, is_secure, reply.headers_mut());
         Ok(reply)
@@ -91,20 +97,20 @@ fn oidc_callback(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Redirects the browser to the provider's logout page.
 fn oidc_logout(call: Call<'_>) -> Result<HandlerOutput> {
-    callback(&call)?;
+    callback_url(&call)?;
     let services = Arc::clone(call.services);
-    Ok(HandlerOutput::later(async move {
-        match services.access.provider_logout().await {
-            Ok(Some(url)) => redirect_to(&url),
-            Ok(None) => redirect_to(&login_page(CONSOLE, "stays")),
-            Err(why) => redirect_to(&login_page(CONSOLE, why.code())),
+    Ok(HandlerOutput::deferred(async move {
+        match services.access.sso_logout_url().await {
+            Ok(Some(url)) => redirect_reply(&url),
+            Ok(None) => redirect_reply(&login_page(CONSOLE_RELATIVE_PATH, "stays")),
+            Err(why) => redirect_reply(&login_page(CONSOLE_RELATIVE_PATH, why.code())),
         }
     }))
 }
 
 /// The redirect URI to which the provider sends users back.
-fn callback<'c>(call: &Call<'c>) -> Result<&'c str> {
-    let callback = call.services.access.provider_callback();
+fn callback_url<'c>(call: &Call<'c>) -> Result<&'c str> {
+    let callback = call.services.access.sso_callback_url();
     callback.ok_or_else(|| Error::NotFound("no identity provider is configured".to_owned()))
 }
 
@@ -113,7 +119,7 @@ fn login_page(console: &str, code: &str) -> String {
     format!("{console}#/?login={code}")
 }
 
-fn redirect_to(address: &str) -> Result<Reply> {
+fn redirect_reply(address: &str) -> Result<Reply> {
     let location = HeaderValue::try_from(address).map_err(|error| Error::Internal(error.to_string()))?;
     let mut reply = reply::reply(StatusCode::FOUND, None, "");
     let headers = reply.headers_mut();

@@ -6,11 +6,11 @@ use crate::http::openapi::{Operation, Parameter, Response, data, json, json_line
 use crate::http::pages::PageJson;
 use crate::service::access::api_tokens::ListedApiToken;
 use crate::service::access::audit::{AuditLogRow, AuditPage};
-use crate::service::access::cluster_wide::{ClusterLogins, ClusterObservedRequests};
+use crate::service::access::cluster_wide::{ClusterLogins, ClusterUnauthorizedRequests};
 use crate::service::access::effective::EffectivePermissions;
 use crate::service::access::external_accounts::UnlinkedAccount;
 use crate::service::access::user_list::ListedUser;
-use crate::service::activity::{ActivityPage, Change};
+use crate::service::activity::{ActivityEntry, ActivityPage};
 
 #[rustfmt::skip]
 const AUDIT_FILTER: &[Parameter] = parameters! {
@@ -63,7 +63,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR] => data::<ActivityPage>();
 
     /// Exports all matching entries that the user may read.
-    Get "/v3/console/rnacos/activity/export" exportActivity [AUDIT_FILTER, ACTIVITY_FILTER] => json_lines::<Change>();
+    Get "/v3/console/rnacos/activity/export" exportActivity [AUDIT_FILTER, ACTIVITY_FILTER] => json_lines::<ActivityEntry>();
 
     /// Lists users with their login source, roles and last login.
     Get "/v3/console/rnacos/access/users" listUsers {
@@ -95,7 +95,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => data::<String>();
 
     /// Lists the requests that would be rejected if authentication were required.
-    Get "/v3/console/rnacos/access/observed" listObservedRequests => data::<ClusterObservedRequests>();
+    Get "/v3/console/rnacos/access/observed" listObservedRequests => data::<ClusterUnauthorizedRequests>();
 
     /// Lists recent successful and failed logins.
     Get "/v3/console/rnacos/access/logins" listLogins => data::<ClusterLogins>();

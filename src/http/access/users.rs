@@ -12,10 +12,10 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/users"           Users Nothing V3 users;
-    Post   "/v3/console/rnacos/access/administrators"  Users Leader  V3 make_administrator;
-    Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 lock;
+    Post   "/v3/console/rnacos/access/administrators"  Users Leader  V3 grant_admin_role;
+    Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 set_user_locked;
     Get    "/v3/console/rnacos/access/users/strangers" Users Nothing V3 conflicting_accounts;
-    Put    "/v3/console/rnacos/access/users/link"      Users Leader  V3 link;
+    Put    "/v3/console/rnacos/access/users/link"      Users Leader  V3 link_external_account;
 };
 
 /// A page of users, each with login source, roles and last login. `username` filters by substring.
@@ -23,7 +23,7 @@ fn users(call: Call<'_>) -> Result<HandlerOutput> {
     let page = page(&call.params, None)?;
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let wanted = AccessFilter {
             user: &user,
             parts: true,
@@ -33,7 +33,7 @@ fn users(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(PageJson::from(
             services
                 .access
-                .with_others(&services.cluster.others)
+                .cluster_wide(&services.cluster.others)
                 .listed_users(&wanted, page)
                 .await,
         ))
@@ -41,50 +41,56 @@ fn users(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Assigns the role `ROLE_ADMIN` to the user `username`.
-fn make_administrator(call: Call<'_>) -> Result<HandlerOutput> {
+fn grant_admin_role(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.access.accounts.grant_administrator(&user, &caller).await },
         true,
     )
 }
 
 /// Locks (`locked=true`) or unlocks a user.
-fn lock(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_user_locked(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
-    let locked = call.params.flag("locked")?.ok_or(Error::missing("locked"))?;
+    let locked = call
+        .params
+        .flag("locked")?
+        .ok_or(Error::missing_parameter("locked"))?;
     let done = if locked {
         "lock user ok!"
     } else {
         "unlock user ok!"
     };
-    super::changed(call, done, move |services, caller| async move {
-        services.access.lock(&user, locked, &caller).await
+    super::run_access_change(call, done, move |services, caller| async move {
+        services.access.set_user_locked(&user, locked, &caller).await
     })
 }
 
 /// External accounts that cannot log in because another user has the same name.
 fn conflicting_accounts(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         Ok(services
             .access
-            .with_others(&services.cluster.others)
+            .cluster_wide(&services.cluster.others)
             .cluster_unlinked_accounts()
             .await)
     })
 }
 
 /// Links a user to the external account given by `source` and `id`, which replaces the password.
-fn link(call: Call<'_>) -> Result<HandlerOutput> {
+fn link_external_account(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
     let account = Account {
         source: call.params.required("source")?.into(),
         id: call.params.required("id")?.into(),
         name: call.params.get("name").unwrap_or_default().into(),
     };
-    super::changed(call, "link user ok!", move |services, caller| async move {
-        services.access.link(&user, account, &caller).await
+    super::run_access_change(call, "link user ok!", move |services, caller| async move {
+        services
+            .access
+            .link_external_account(&user, account, &caller)
+            .await
     })
 }

@@ -1,7 +1,9 @@
 //! `/v3/admin/ai/a2a`: agents.
 
 use super::request::twins;
-use super::request::{OK, change, given, namespace, pattern, required, visible};
+use super::request::{
+    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
@@ -20,28 +22,34 @@ pub(super) static ROWS: &[Route] = twins! {
 };
 
 /// Namespace and name of the agent in the request.
-fn agent(call: &Call<'_>) -> Result<(NamespaceId, String)> {
-    Ok((namespace(call)?, required(&call.params, "agentName")?.to_owned()))
+fn requested_agent(call: &Call<'_>) -> Result<(NamespaceId, String)> {
+    Ok((
+        namespace(call)?,
+        required_param(&call.params, "agentName")?.to_owned(),
+    ))
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = agent(&call)?;
-    let [version, kind] = ["version", "registrationType"].map(|name| given(&call.params, name));
+    let (namespace, name) = requested_agent(&call)?;
+    let [version, kind] = ["version", "registrationType"].map(|name| non_blank_param(&call.params, name));
     let agents = &call.services.ai.agents;
     call.reply(agents.card(&namespace, &name, version, kind, &call.caller())?)
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
-    let (pattern, visible) = (pattern(&call.params, "agentName")?, visible(&call, &namespace)?);
-    call.reply_listing(move |services, list| {
+    let (pattern, visible) = (
+        pattern(&call.params, "agentName")?,
+        visibility_filter(&call, &namespace)?,
+    );
+    call.reply_with_list(move |services, list| {
         let found = services.ai.agents.list(&namespace, &pattern, &visible, page);
         list.reply(PageJson::from(found))
     })
 }
 
 fn versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = agent(&call)?;
+    let (namespace, name) = requested_agent(&call)?;
     call.reply(
         call.services
             .ai
@@ -50,13 +58,13 @@ fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
-    let card = ai::object("agentCard", required(&call.params, "agentCard")?)?;
+fn parse_agent_card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
+    let card = ai::parse_json_object("agentCard", required_param(&call.params, "agentCard")?)?;
     let namespace = namespace(call)?;
     Ok(AgentRelease {
         namespace,
         card,
-        registration_type: given(&call.params, "registrationType")
+        registration_type: non_blank_param(&call.params, "registrationType")
             .unwrap_or(default_type)
             .to_owned(),
         as_latest: call.params.flag("setAsLatest")?.unwrap_or(false),
@@ -65,23 +73,23 @@ fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
 }
 
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    let new = card(&call, "URL")?;
-    change(&call, |services, caller| async move {
+    let new = parse_agent_card(&call, "URL")?;
+    apply_change(&call, |services, caller| async move {
         Ok((OK, services.ai.agents.release(&new, &caller).await?))
     })
 }
 
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let new = card(&call, "")?;
-    change(&call, |services, caller| async move {
-        Ok((OK, services.ai.agents.change(&new, &caller).await?))
+    let new = parse_agent_card(&call, "")?;
+    apply_change(&call, |services, caller| async move {
+        Ok((OK, services.ai.agents.update(&new, &caller).await?))
     })
 }
 
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = agent(&call)?;
-    let version = given(&call.params, "version").map(str::to_owned);
-    change(&call, |services, caller| async move {
+    let (namespace, name) = requested_agent(&call)?;
+    let version = non_blank_param(&call.params, "version").map(str::to_owned);
+    apply_change(&call, |services, caller| async move {
         let agents = &services.ai.agents;
         Ok((
             OK,

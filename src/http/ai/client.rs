@@ -7,14 +7,14 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, HeaderValue};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
 
-use super::request::{OK, given, namespace, required};
+use super::request::{OK, namespace, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::ai::http_clients::{self, Registration};
-use crate::service::ai::skills::key;
-use crate::service::clients::expensive::LIST_BYTES;
+use crate::service::ai::http_clients::{self, McpEndpointRegistration};
+use crate::service::ai::skills::resource_key;
+use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
 use domain::ai::resource::{Key, Kind, StoredVersion};
 use engine::error::{Error, Result};
 
@@ -42,8 +42,11 @@ fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The version that a client requests.
-fn selected(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
-    let (version, label) = (given(&call.params, "version"), given(&call.params, "label"));
+fn requested_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
+    let (version, label) = (
+        non_blank_param(&call.params, "version"),
+        non_blank_param(&call.params, "label"),
+    );
     call.services
         .ai
         .resources
@@ -51,13 +54,13 @@ fn selected(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
 }
 
 fn prompt(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = key(
+    let key = resource_key(
         Kind::Prompt,
         &namespace(&call)?,
-        required(&call.params, "promptKey")?,
+        required_param(&call.params, "promptKey")?,
     )?;
-    let selected = selected(&call, &key)?;
-    if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
+    let selected = requested_version(&call, &key)?;
+    if non_blank_param(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
         return Ok(HandlerOutput::Ready(reply::reply(
             StatusCode::NOT_MODIFIED,
             None,
@@ -68,21 +71,27 @@ fn prompt(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn skill(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = key(Kind::Skill, &namespace(&call)?, required(&call.params, "name")?)?;
-    let selected = selected(&call, &key)?;
-    if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
+    let key = resource_key(
+        Kind::Skill,
+        &namespace(&call)?,
+        required_param(&call.params, "name")?,
+    )?;
+    let selected = requested_version(&call, &key)?;
+    if non_blank_param(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
         let mut reply = reply::reply(StatusCode::NOT_MODIFIED, None, "");
         *reply.headers_mut() = headers(&key, &selected);
         reply.headers_mut().remove(CONTENT_TYPE);
         reply.headers_mut().remove(CONTENT_DISPOSITION);
         return Ok(HandlerOutput::Ready(reply));
     }
-    let answer = HandlerOutput::blocking(call.services, move |services| zip(services, &key, &selected));
-    call.expensive(LIST_BYTES, answer)
+    let answer = HandlerOutput::blocking(call.services, move |services| {
+        zip_reply(services, &key, &selected)
+    });
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
 }
 
 /// The zip file of a skill, exactly as it was packed.
-pub(super) fn zip(services: &Services, key: &Key, stored: &StoredVersion) -> Result<Reply> {
+pub(super) fn zip_reply(services: &Services, key: &Key, stored: &StoredVersion) -> Result<Reply> {
     let packed = services.ai.resources.content(key, &stored.version)?;
     Ok(reply::with_headers(headers(key, stored), packed))
 }
@@ -119,19 +128,19 @@ fn client_id(call: &Call<'_>) -> Result<String> {
 /// The heartbeat timing for a client.
 fn heartbeat_timing() -> Value {
     json!({
-        "heartbeatIntervalMillis": http_clients::HEARTBEAT_MS,
-        "unhealthyTimeoutMillis": http_clients::UNHEALTHY_MS,
-        "expireTimeoutMillis": http_clients::EXPIRE_MS,
+        "heartbeatIntervalMillis": http_clients::HEARTBEAT_INTERVAL_MS,
+        "unhealthyTimeoutMillis": http_clients::UNHEALTHY_TIMEOUT_MS,
+        "expireTimeoutMillis": http_clients::EXPIRY_TIMEOUT_MS,
     })
 }
 
-fn registration(call: &Call<'_>) -> Result<Registration> {
-    let (namespace, server) = (namespace(call)?, required(&call.params, "mcpName")?);
-    let port = required(&call.params, "port")?;
-    Ok(Registration {
+fn parse_registration(call: &Call<'_>) -> Result<McpEndpointRegistration> {
+    let (namespace, server) = (namespace(call)?, required_param(&call.params, "mcpName")?);
+    let port = required_param(&call.params, "port")?;
+    Ok(McpEndpointRegistration {
         namespace,
         server: server.to_owned(),
-        address: required(&call.params, "address")?.trim().to_owned(),
+        address: required_param(&call.params, "address")?.trim().to_owned(),
         port: port
             .trim()
             .parse()
@@ -141,9 +150,13 @@ fn registration(call: &Call<'_>) -> Result<Registration> {
 }
 
 fn register_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
-    let (registration, services, caller) = (registration(&call)?, Arc::clone(call.services), call.caller());
-    let version = given(&call.params, "version").map(|version| version.trim().to_owned());
-    call.reply_later(async move {
+    let (registration, services, caller) = (
+        parse_registration(&call)?,
+        Arc::clone(call.services),
+        call.caller(),
+    );
+    let version = non_blank_param(&call.params, "version").map(|version| version.trim().to_owned());
+    call.reply_async(async move {
         let servers = &services.ai.mcp;
         servers
             .register_endpoint(&registration, version.as_deref(), &caller)
@@ -153,14 +166,18 @@ fn register_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn deregister_endpoint(call: Call<'_>) -> Result<HandlerOutput> {
-    let (registration, services, caller) = (registration(&call)?, Arc::clone(call.services), call.caller());
+    let (registration, services, caller) = (
+        parse_registration(&call)?,
+        Arc::clone(call.services),
+        call.caller(),
+    );
     let stopped = async move { services.ai.mcp.deregister_endpoint(&registration, &caller).await };
-    call.done_after(stopped, OK)
+    call.await_and_reply_success(stopped, OK)
 }
 
 fn heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (program, services, caller) = (client_id(&call)?, Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         services.ai.mcp.heartbeat(&program, &caller).await?;
         Ok(heartbeat_timing())
     })

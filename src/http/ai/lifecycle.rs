@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::request::twins;
-use super::request::{self, OK, given, namespace, required};
+use super::request::{self, OK, namespace, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route};
-use crate::service::ai::skills::key;
-use domain::ai::resource::{AiResourceError, Contents, Key, Kind, Resource, read_tags};
+use crate::service::ai::skills::resource_key;
+use domain::ai::resource::{AiResourceError, Key, Kind, Resource, VersionContentChanges, parse_tags};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -21,8 +21,8 @@ pub(super) static ROWS: &[Route] = twins! {
     Post   "/prompt/publish"       publish;
     Post   "/prompt/force-publish" force_publish;
     Post   "/prompt/redraft"       redraft;
-    Post   "/prompt/online"        online;
-    Post   "/prompt/offline"       offline;
+    Post   "/prompt/online"        bring_online;
+    Post   "/prompt/offline"       take_offline;
     Put    "/prompt/labels"        set_labels;
     Put    "/prompt/biz-tags"      set_tags;
     Delete "/skills"               delete;
@@ -32,8 +32,8 @@ pub(super) static ROWS: &[Route] = twins! {
     Post   "/skills/publish"       publish;
     Post   "/skills/force-publish" force_publish;
     Post   "/skills/redraft"       redraft;
-    Post   "/skills/online"        online;
-    Post   "/skills/offline"       offline;
+    Post   "/skills/online"        bring_online;
+    Post   "/skills/offline"       take_offline;
     Put    "/skills/labels"        set_labels;
     Put    "/skills/biz-tags"      set_tags;
     Put    "/skills/scope"         set_scope;
@@ -45,13 +45,13 @@ fn is_prompt_route(call: &Call<'_>) -> bool {
 }
 
 /// The prompt or skill in the request.
-pub(super) fn named(call: &Call<'_>) -> Result<Key> {
+pub(super) fn requested_resource_key(call: &Call<'_>) -> Result<Key> {
     let (kind, parameter) = if is_prompt_route(call) {
         (Kind::Prompt, "promptKey")
     } else {
         (Kind::Skill, "skillName")
     };
-    key(kind, &namespace(call)?, required(&call.params, parameter)?)
+    resource_key(kind, &namespace(call)?, required_param(&call.params, parameter)?)
 }
 
 /// Parses a scope: true for `PUBLIC`, false for `PRIVATE`.
@@ -66,38 +66,41 @@ pub(super) fn is_public(scope: &str) -> Result<bool> {
 }
 
 /// Changes the prompt or skill in the request.
-pub(super) fn change(
+pub(super) fn update_resource(
     call: &Call<'_>,
-    change: impl Fn(&mut Resource) -> std::result::Result<Contents, AiResourceError> + Send + Sync + 'static,
+    change: impl Fn(&mut Resource) -> std::result::Result<VersionContentChanges, AiResourceError>
+    + Send
+    + Sync
+    + 'static,
 ) -> Result<HandlerOutput> {
-    let key = named(call)?;
-    request::change(call, |services, caller| async move {
+    let key = requested_resource_key(call)?;
+    request::apply_change(call, |services, caller| async move {
         let change = |resource: &mut Resource| Ok((OK, change(resource)?));
-        services.ai.resources.change(&key, change, &caller).await
+        services.ai.resources.update(&key, change, &caller).await
     })
 }
 
 fn version(call: &Call<'_>) -> Result<String> {
-    required(&call.params, "version").map(|version| version.trim().to_owned())
+    required_param(&call.params, "version").map(|version| version.trim().to_owned())
 }
 
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
+    let key = requested_resource_key(&call)?;
     let done: serde_json::Value = if is_prompt_route(&call) {
         true.into()
     } else {
         OK.into()
     };
-    request::change(&call, |services, caller| async move {
+    request::apply_change(&call, |services, caller| async move {
         Ok((done, services.ai.resources.delete(&key, &caller).await?))
     })
 }
 
 /// Deletes the version `version`, or all but the `keep` newest ones. Responds with the number deleted.
 fn delete_versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let kept = given(&call.params, "keep").map(|text| text.trim().parse::<usize>());
-    let (version, kept) = match (given(&call.params, "version"), kept) {
+    let key = requested_resource_key(&call)?;
+    let kept = non_blank_param(&call.params, "keep").map(|text| text.trim().parse::<usize>());
+    let (version, kept) = match (non_blank_param(&call.params, "version"), kept) {
         (Some(version), None) => (version.trim().to_owned(), None),
         (None, Some(Ok(kept))) => (String::new(), Some(kept)),
         _ => {
@@ -106,33 +109,33 @@ fn delete_versions(call: Call<'_>) -> Result<HandlerOutput> {
             ));
         }
     };
-    request::change(&call, |services, caller| async move {
+    request::apply_change(&call, |services, caller| async move {
         let delete = |resource: &mut Resource| {
             let contents = match kept {
-                Some(kept) => resource.delete_old(kept),
+                Some(kept) => resource.prune_old_versions(kept),
                 None => resource.delete_version(&version)?,
             };
             Ok((contents.len(), contents))
         };
-        services.ai.resources.change(&key, delete, &caller).await
+        services.ai.resources.update(&key, delete, &caller).await
     })
 }
 
 fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    change(&call, Resource::delete_draft)
+    update_resource(&call, Resource::delete_draft)
 }
 
 fn submit(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let version = given(&call.params, "version").map(|version| version.trim().to_owned());
-    request::change(&call, |services, caller| async move {
+    let key = requested_resource_key(&call)?;
+    let version = non_blank_param(&call.params, "version").map(|version| version.trim().to_owned());
+    request::apply_change(&call, |services, caller| async move {
         let submit = |resource: &mut Resource| {
             Ok((
                 resource.submit(version.as_deref(), clock::wall_ms())?,
-                Contents::new(),
+                VersionContentChanges::new(),
             ))
         };
-        services.ai.resources.change(&key, submit, &caller).await
+        services.ai.resources.update(&key, submit, &caller).await
     })
 }
 
@@ -142,8 +145,8 @@ fn transition_version(
     turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), AiResourceError>,
 ) -> Result<HandlerOutput> {
     let version = version(call)?;
-    change(call, move |resource| {
-        turn(resource, &version, clock::wall_ms()).map(|()| Contents::new())
+    update_resource(call, move |resource| {
+        turn(resource, &version, clock::wall_ms()).map(|()| VersionContentChanges::new())
     })
 }
 
@@ -157,7 +160,7 @@ fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
 fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, version) = (named(&call)?, version(&call)?);
+    let (key, version) = (requested_resource_key(&call)?, version(&call)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
     Err(Error::Invalid(format!(
@@ -169,54 +172,56 @@ fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Whether the request applies to all versions of a skill.
 fn is_for_all_versions(call: &Call<'_>) -> bool {
-    given(&call.params, "scope") == Some("skill")
+    non_blank_param(&call.params, "scope") == Some("skill")
 }
 
-fn online(call: Call<'_>) -> Result<HandlerOutput> {
+fn bring_online(call: Call<'_>) -> Result<HandlerOutput> {
     if is_for_all_versions(&call) {
-        return enable(&call, true);
+        return set_enabled(&call, true);
     }
     transition_version(&call, Resource::publish)
 }
 
-fn offline(call: Call<'_>) -> Result<HandlerOutput> {
+fn take_offline(call: Call<'_>) -> Result<HandlerOutput> {
     if is_for_all_versions(&call) {
-        return enable(&call, false);
+        return set_enabled(&call, false);
     }
     transition_version(&call, Resource::take_offline)
 }
 
-fn enable(call: &Call<'_>, enabled: bool) -> Result<HandlerOutput> {
-    change(call, move |resource| {
+fn set_enabled(call: &Call<'_>, enabled: bool) -> Result<HandlerOutput> {
+    update_resource(call, move |resource| {
         resource.is_disabled = !enabled;
-        Ok(Contents::new())
+        Ok(VersionContentChanges::new())
     })
 }
 
 fn set_labels(call: Call<'_>) -> Result<HandlerOutput> {
-    let labels: BTreeMap<Box<str>, Box<str>> = serde_json::from_str(required(&call.params, "labels")?)
+    let labels: BTreeMap<Box<str>, Box<str>> = serde_json::from_str(required_param(&call.params, "labels")?)
         .map_err(|error| {
             Error::Invalid(format!(
                 "labels must be a JSON object with string values: {error}"
             ))
         })?;
-    change(&call, move |resource| {
-        resource.set_labels(labels.clone()).map(|()| Contents::new())
+    update_resource(&call, move |resource| {
+        resource
+            .set_labels(labels.clone())
+            .map(|()| VersionContentChanges::new())
     })
 }
 
 fn set_tags(call: Call<'_>) -> Result<HandlerOutput> {
-    let tags = read_tags(call.params.get("bizTags").unwrap_or_default());
-    change(&call, move |resource| {
+    let tags = parse_tags(call.params.get("bizTags").unwrap_or_default());
+    update_resource(&call, move |resource| {
         resource.tags.clone_from(&tags);
-        Ok(Contents::new())
+        Ok(VersionContentChanges::new())
     })
 }
 
 fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
-    let is_public = is_public(required(&call.params, "scope")?)?;
-    change(&call, move |resource| {
+    let is_public = is_public(required_param(&call.params, "scope")?)?;
+    update_resource(&call, move |resource| {
         resource.is_public = is_public;
-        Ok(Contents::new())
+        Ok(VersionContentChanges::new())
     })
 }

@@ -3,23 +3,25 @@
 use serde_json::Value;
 
 use super::request::twins;
-use super::request::{OK, change, given, namespace, pattern, required, visible};
+use super::request::{
+    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::ai::{self, Audience, McpRelease, McpReleaseMode};
+use crate::service::ai::{self, McpClientKind, McpRelease, McpReleaseMode};
 use domain::ai::mcp::{self, Summary};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = twins! {
-    Get    "/mcp"         get_any;
+    Get    "/mcp"         get_for_operators;
     Post   "/mcp"         create;
     Put    "/mcp"         update;
     Delete "/mcp"         delete;
     Get    "/mcp/list"    list;
-    Get    "/mcp/version" get_any;
+    Get    "/mcp/version" get_for_operators;
     Post   "/mcp/version" release;
     Put    "/mcp/status"  set_status;
     Put    "/mcp/scope"   set_scope;
@@ -32,63 +34,73 @@ pub(super) static CLIENT_ROWS: &[Route] = rows! {
 };
 
 /// Namespace and name of the server in the request. A server can also be identified by its ID.
-pub(super) fn server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
+pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     let namespace = namespace(call)?;
-    let name = match (given(&call.params, "mcpName"), given(&call.params, "mcpId")) {
+    let name = match (
+        non_blank_param(&call.params, "mcpName"),
+        non_blank_param(&call.params, "mcpId"),
+    ) {
         (Some(name), _) => name.to_owned(),
         // An unknown ID is reported as the name of a server that does not exist.
         (None, Some(id)) => call
             .services
             .ai
             .mcp
-            .name(&namespace, id)
+            .server_name_by_id(&namespace, id)
             .unwrap_or_else(|| id.to_owned()),
-        (None, None) => return Err(Error::missing("mcpName")),
+        (None, None) => return Err(Error::missing_parameter("mcpName")),
     };
     Ok((namespace, name))
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for(&call, Audience::Clients)
+    get_for_audience(&call, McpClientKind::Clients)
 }
 
-fn get_any(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for(&call, Audience::Operators)
+fn get_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
+    get_for_audience(&call, McpClientKind::Operators)
 }
 
-fn get_for(call: &Call<'_>, audience: Audience) -> Result<HandlerOutput> {
-    let ((namespace, name), version) = (server(call)?, given(&call.params, "version"));
+fn get_for_audience(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerOutput> {
+    let ((namespace, name), version) = (requested_server(call)?, non_blank_param(&call.params, "version"));
     let servers = &call.services.ai.mcp;
-    let found = servers.server(&namespace, &name, version, audience, &call.caller())?;
-    let (dialect, large_bytes) = (call.route.dialect, found.large_bytes());
+    let found = servers.server_json(&namespace, &name, version, audience, &call.caller())?;
+    let (dialect, large_bytes) = (call.route.dialect, found.size_if_large());
     let render = move || Ok(dialect.reply_json(found.render()?.into()));
     match large_bytes {
-        Some(bytes) => call.expensive(bytes, HandlerOutput::blocking(call.services, |_| render())),
+        Some(bytes) => call.run_with_read_permit(bytes, HandlerOutput::blocking(call.services, |_| render())),
         None => render().map(HandlerOutput::Ready),
     }
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
-    let (pattern, visible) = (pattern(&call.params, "mcpName")?, visible(&call, &namespace)?);
-    call.reply_listing(move |services, list| {
+    let (pattern, visible) = (
+        pattern(&call.params, "mcpName")?,
+        visibility_filter(&call, &namespace)?,
+    );
+    call.reply_with_list(move |services, list| {
         let found = services.ai.mcp.list(&namespace, &pattern, &visible, page);
         list.reply(PageJson::from(found))
     })
 }
 
 /// Parses a version from the form. Complex fields are JSON strings.
-pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
+pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     let params = &call.params;
-    let server = ai::object("serverSpecification", required(params, "serverSpecification")?)?;
-    let raw = |name| given(params, name).map_or(Ok(None), |json| ai::raw_object(name, json));
+    let server = ai::parse_json_object(
+        "serverSpecification",
+        required_param(params, "serverSpecification")?,
+    )?;
+    let raw =
+        |name| non_blank_param(params, name).map_or(Ok(None), |json| ai::parse_raw_json_object(name, json));
     Ok(McpRelease {
         namespace: namespace(call)?,
         server,
         tools: raw("toolSpecification")?,
         resources: raw("resourceSpecification")?,
-        endpoint: match given(params, "endpointSpecification") {
-            Some(json) => Some(ai::object("endpointSpecification", json)?),
+        endpoint: match non_blank_param(params, "endpointSpecification") {
+            Some(json) => Some(ai::parse_json_object("endpointSpecification", json)?),
             None => None,
         },
     })
@@ -97,14 +109,14 @@ pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
 /// Requires an endpoint for the server, unless clients run it locally.
 fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
     if release.endpoint.is_none() && !mcp::is_local(&release.server) {
-        return Err(Error::missing("endpointSpecification"));
+        return Err(Error::missing_parameter("endpointSpecification"));
     }
     Ok(release)
 }
 
 /// Releases a version and responds with the ID of the server.
 fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
-    change(call, |services, caller| async move {
+    apply_change(call, |services, caller| async move {
         let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;
         Ok((stored.remove("id"), released))
     })
@@ -113,7 +125,7 @@ fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerO
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
     put(
         &call,
-        require_endpoint(specification(&call)?)?,
+        require_endpoint(parse_specification(&call)?)?,
         McpReleaseMode::Server,
     )
 }
@@ -123,13 +135,13 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
         Some(true) => McpReleaseMode::Draft { is_there: false },
         _ => McpReleaseMode::Version,
     };
-    put(&call, specification(&call)?, how)
+    put(&call, parse_specification(&call)?, how)
 }
 
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let new = specification(&call)?;
+    let new = parse_specification(&call)?;
     let as_latest = call.params.flag("latest")?.unwrap_or(false);
-    change(&call, |services, caller| async move {
+    apply_change(&call, |services, caller| async move {
         let changed = services
             .ai
             .mcp
@@ -139,13 +151,16 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = server(&call)?;
-    let version = given(&call.params, "version").map(str::to_owned);
+    let (namespace, name) = requested_server(&call)?;
+    let version = non_blank_param(&call.params, "version").map(str::to_owned);
     let chosen = move |summary: &Summary| match &version {
         Some(version) => Ok(vec![version.clone()]),
-        None => Ok(summary.states().map(|(version, _)| version.to_owned()).collect()),
+        None => Ok(summary
+            .version_states()
+            .map(|(version, _)| version.to_owned())
+            .collect()),
     };
-    change(&call, |services, caller| async move {
+    apply_change(&call, |services, caller| async move {
         Ok((
             OK,
             services.ai.mcp.delete(&namespace, &name, chosen, &caller).await?,
@@ -154,30 +169,37 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn set_status(call: Call<'_>) -> Result<HandlerOutput> {
-    let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
-    set(&call, mcp::ENABLED, move |_| Ok(enabled.into()))
+    let enabled = call
+        .params
+        .flag("enabled")?
+        .ok_or(Error::missing_parameter("enabled"))?;
+    set_shared_field(&call, mcp::ENABLED_FIELD, move |_| Ok(enabled.into()))
 }
 
 fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
-    let is_public = super::lifecycle::is_public(required(&call.params, "scope")?)?;
-    set(&call, "scope", move |_| {
+    let is_public = super::lifecycle::is_public(required_param(&call.params, "scope")?)?;
+    set_shared_field(&call, "scope", move |_| {
         Ok(if is_public { "PUBLIC" } else { "PRIVATE" }.into())
     })
 }
 
 /// Sets a field that all versions of a server have in common.
-pub(super) fn set(
+pub(super) fn set_shared_field(
     call: &Call<'_>,
     field: &'static str,
     value: impl Fn(&Summary) -> Result<Value> + Send + Sync + 'static,
 ) -> Result<HandlerOutput> {
-    let (namespace, name) = server(call)?;
-    change(call, |services, caller| async move {
+    let (namespace, name) = requested_server(call)?;
+    apply_change(call, |services, caller| async move {
         let set = |summary: &mut Summary, _: &str| {
             let value = value(summary)?;
             summary.0.insert(field.to_owned(), value);
             Ok(OK)
         };
-        services.ai.mcp.change(&namespace, &name, set, &caller).await
+        services
+            .ai
+            .mcp
+            .update_summary(&namespace, &name, set, &caller)
+            .await
     })
 }

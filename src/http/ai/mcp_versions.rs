@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::mcp::{server, set, specification};
+use super::mcp::{parse_specification, requested_server, set_shared_field};
 use super::request::twins;
-use super::request::{change, given, required};
+use super::request::{apply_change, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::ServerJson;
-use crate::service::ai::{Audience, McpRelease, McpReleaseMode};
-use domain::ai::mcp::{Summary, VersionTransition, version_of};
+use crate::service::ai::{McpClientKind, McpRelease, McpReleaseMode};
+use domain::ai::mcp::{Summary, VersionTransition, specification_version};
 use domain::ai::resource::State;
-use domain::ai::text;
+use domain::ai::string_field;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -29,7 +29,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Post   "/mcp/force-publish" force_publish;
     Post   "/mcp/redraft"       redraft;
     Post   "/mcp/online"        publish;
-    Post   "/mcp/offline"       offline;
+    Post   "/mcp/offline"       take_offline;
     Put    "/mcp/labels"        set_labels;
 };
 
@@ -49,14 +49,14 @@ fn version_json(summary: &Summary, version: &str, state: State) -> Value {
 }
 
 fn versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let ((namespace, name), page) = (server(&call)?, page_v3(&call.params)?);
-    let summary = call
-        .services
-        .ai
-        .mcp
-        .summary(&namespace, &name, Audience::Operators, &call.caller())?;
-    let wanted = given(&call.params, "status");
-    let all = summary.states();
+    let ((namespace, name), page) = (requested_server(&call)?, page_v3(&call.params)?);
+    let summary =
+        call.services
+            .ai
+            .mcp
+            .summary(&namespace, &name, McpClientKind::Operators, &call.caller())?;
+    let wanted = non_blank_param(&call.params, "status");
+    let all = summary.version_states();
     let all = all.filter(|(_, state)| wanted.is_none_or(|wanted| wanted == state.as_str()));
     let all: Vec<_> = all
         .map(|(version, state)| version_json(&summary, version, state))
@@ -65,15 +65,15 @@ fn versions(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Parses a draft from the form. Name and version may be given as separate parameters.
-fn draft(call: &Call<'_>) -> Result<McpRelease> {
-    let mut release = specification(call)?;
-    let (_, name) = server(call)?;
-    if text(&release.server, "id").is_some() {
+fn parse_draft(call: &Call<'_>) -> Result<McpRelease> {
+    let mut release = parse_specification(call)?;
+    let (_, name) = requested_server(call)?;
+    if string_field(&release.server, "id").is_some() {
         return Err(Error::Invalid(
             "serverSpecification.id is not allowed here".to_owned(),
         ));
     }
-    match text(&release.server, "name") {
+    match string_field(&release.server, "name") {
         Some(other) if other != name => {
             return Err(Error::Invalid(format!(
                 "mcpName {name} does not match the name {other} in serverSpecification"
@@ -81,23 +81,26 @@ fn draft(call: &Call<'_>) -> Result<McpRelease> {
         }
         _ => drop(release.server.insert("name".to_owned(), name.as_str().into())),
     }
-    let wanted = given(&call.params, "version").or_else(|| version_of(&release.server));
+    let wanted = non_blank_param(&call.params, "version").or_else(|| specification_version(&release.server));
     let detail = json!({"version": wanted.map(str::trim)});
     release.server.insert("versionDetail".to_owned(), detail);
     Ok(release)
 }
 
 fn put_draft(call: &Call<'_>, is_there: bool) -> Result<HandlerOutput> {
-    let new = draft(call)?;
-    change(call, |services, caller| async move {
+    let new = parse_draft(call)?;
+    apply_change(call, |services, caller| async move {
         let servers = &services.ai.mcp;
         let (stored, released) = servers
             .release(&new, McpReleaseMode::Draft { is_there }, &caller)
             .await?;
-        let (name, version) = (text(&stored, "name").unwrap_or_default(), version_of(&stored));
+        let (name, version) = (
+            string_field(&stored, "name").unwrap_or_default(),
+            specification_version(&stored),
+        );
         // Tools and endpoints are omitted if the caller has only write permission, or if the draft is only proposed.
         let found = servers
-            .server(&new.namespace, name, version, Audience::Operators, &caller)
+            .server_json(&new.namespace, name, version, McpClientKind::Operators, &caller)
             .and_then(ServerJson::render)
             .ok();
         let found = found
@@ -117,8 +120,8 @@ fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, name) = server(&call)?;
-    change(&call, |services, caller| async move {
+    let (namespace, name) = requested_server(&call)?;
+    apply_change(&call, |services, caller| async move {
         let draft = |summary: &Summary| match summary.draft() {
             Some(draft) => Ok(vec![draft.to_owned()]),
             None => Err(Error::NotFound(format!("MCP server {name} has no draft"))),
@@ -136,9 +139,9 @@ fn transition_version(
     version: Option<&str>,
     turn: VersionTransition,
 ) -> Result<HandlerOutput> {
-    let (namespace, name) = server(call)?;
+    let (namespace, name) = requested_server(call)?;
     let version = version.map(|version| version.trim().to_owned());
-    change(call, |services, caller| async move {
+    apply_change(call, |services, caller| async move {
         let turned =
             services
                 .ai
@@ -151,7 +154,11 @@ fn transition_version(
 }
 
 fn submit(call: Call<'_>) -> Result<HandlerOutput> {
-    transition_version(&call, given(&call.params, "version"), VersionTransition::Submit)
+    transition_version(
+        &call,
+        non_blank_param(&call.params, "version"),
+        VersionTransition::Submit,
+    )
 }
 
 fn publish(call: Call<'_>) -> Result<HandlerOutput> {
@@ -159,28 +166,28 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
         Some(true) => VersionTransition::MakeLatest,
         _ => VersionTransition::Publish,
     };
-    transition_version(&call, Some(required(&call.params, "version")?), how)
+    transition_version(&call, Some(required_param(&call.params, "version")?), how)
 }
 
 fn force_publish(call: Call<'_>) -> Result<HandlerOutput> {
     transition_version(
         &call,
-        Some(required(&call.params, "version")?),
+        Some(required_param(&call.params, "version")?),
         VersionTransition::ForcePublish,
     )
 }
 
-fn offline(call: Call<'_>) -> Result<HandlerOutput> {
+fn take_offline(call: Call<'_>) -> Result<HandlerOutput> {
     transition_version(
         &call,
-        Some(required(&call.params, "version")?),
+        Some(required_param(&call.params, "version")?),
         VersionTransition::TakeOffline,
     )
 }
 
 /// rnacos has no review step, so no version is ever under review and could be reverted to a draft.
 fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
-    let ((_, name), version) = (server(&call)?, required(&call.params, "version")?);
+    let ((_, name), version) = (requested_server(&call)?, required_param(&call.params, "version")?);
     Err(Error::Invalid(format!(
         "version {version} of MCP server {name} is not under review: this server does not support reviews"
     )))
@@ -188,13 +195,13 @@ fn redraft(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Replaces the labels, which point to published versions.
 fn set_labels(call: Call<'_>) -> Result<HandlerOutput> {
-    let labels: BTreeMap<String, String> =
-        serde_json::from_str(required(&call.params, "labels")?).map_err(|error| {
+    let labels: BTreeMap<String, String> = serde_json::from_str(required_param(&call.params, "labels")?)
+        .map_err(|error| {
             Error::Invalid(format!(
                 "labels must be a JSON object with string values: {error}"
             ))
         })?;
-    set(&call, "labels", move |summary| {
+    set_shared_field(&call, "labels", move |summary| {
         match labels
             .values()
             .find(|version| summary.state(version) != Some(State::Online))

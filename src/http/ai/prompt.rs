@@ -3,19 +3,21 @@
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
-use super::lifecycle::{self, named};
+use super::lifecycle::{self, requested_resource_key};
 use super::request::twins;
-use super::request::{OK, change, given, namespace, pattern, required, visible};
+use super::request::{
+    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::reply;
 use crate::http::routes::{Call, Route};
 use crate::service::Services;
-use crate::service::ai::resources::check_text;
-use crate::service::ai::skills::{Body, NewVersion};
+use crate::service::ai::resources::check_text_length;
+use crate::service::ai::skills::{NewVersion, VersionContent};
 use domain::access;
 use domain::ai::prompt::{Prompt, TEMPLATE_BYTES_MAX};
-use domain::ai::resource::{Key, Kind, Resource, StoredVersion, read_tags};
+use domain::ai::resource::{Key, Kind, Resource, StoredVersion, parse_tags};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -23,14 +25,14 @@ pub(super) static ROWS: &[Route] = twins! {
     Post "/prompt"                  create_and_publish;
     Get  "/prompt/list"             list;
     Get  "/prompt/versions"         versions;
-    Get  "/prompt/governance"       governance;
-    Get  "/prompt/metadata"         governance;
+    Get  "/prompt/governance"       get_governance_details;
+    Get  "/prompt/metadata"         get_governance_details;
     Get  "/prompt/detail"           version;
     Get  "/prompt/version"          version;
     Get  "/prompt/version/download" download;
     Post "/prompt/draft"            create_draft;
     Put  "/prompt/draft"            change_draft;
-    Put  "/prompt/description"      describe;
+    Put  "/prompt/description"      set_description;
 };
 
 fn summary(name: &str, resource: &Resource) -> Value {
@@ -47,7 +49,7 @@ fn summary(name: &str, resource: &Resource) -> Value {
         "gmtModified": newest,
         "editingVersion": resource.draft().map(|stored| &stored.version),
         "reviewingVersion": null,
-        "onlineCnt": resource.online().count(),
+        "onlineCnt": resource.online_versions().count(),
         "labels": resource.labels_with_latest(),
         "downloadCount": 0,
     })
@@ -73,23 +75,28 @@ pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion)
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
-    let (pattern, visible) = (pattern(&call.params, "promptKey")?, visible(&call, &namespace)?);
-    let tag = given(&call.params, "bizTags").map(str::to_owned);
-    call.reply_listing(move |services, list| {
+    let (pattern, visible) = (
+        pattern(&call.params, "promptKey")?,
+        visibility_filter(&call, &namespace)?,
+    );
+    let tag = non_blank_param(&call.params, "bizTags").map(str::to_owned);
+    call.reply_with_list(move |services, list| {
         let mut found = services.ai.resources.list(Kind::Prompt, &namespace);
         found.retain(|(name, resource)| {
             let has_tag = tag
                 .as_ref()
                 .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag));
-            has_tag && pattern.matches(name) && visible.shows(&access::Resource::ai(&namespace, Some(name)))
+            has_tag
+                && pattern.matches(name)
+                && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.paginate(found);
         list.reply(PageJson::lazy(&found, |(name, resource)| summary(name, resource)))
     })
 }
 
-fn governance(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
+fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = requested_resource_key(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let mut shown = summary(&key.name, &resource);
     let versions: Vec<_> = resource.versions.iter().rev().collect();
@@ -105,7 +112,7 @@ fn governance(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn versions(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, page) = (named(&call)?, page_v3(&call.params)?);
+    let (key, page) = (requested_resource_key(&call)?, page_v3(&call.params)?);
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
@@ -115,9 +122,9 @@ fn versions(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The version that an operator requests, in any state. Defaults to the draft, or else the latest version.
-pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
+pub(super) fn version_in_any_state(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
     let resource = call.services.ai.resources.get(key, &call.caller())?;
-    let found = match given(&call.params, "version") {
+    let found = match non_blank_param(&call.params, "version") {
         Some(version) => resource.version(version.trim()),
         None => resource.draft().or_else(|| resource.latest()),
     };
@@ -127,8 +134,8 @@ pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
 }
 
 fn version(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let stored = any_version(&call, &key)?;
+    let key = requested_resource_key(&call)?;
+    let stored = version_in_any_state(&call, &key)?;
     call.reply_blocking(move |services| {
         let mut shown = version_json("promptKey", &key.name, &stored);
         if let (Some(shown), Value::Object(content)) = (
@@ -143,8 +150,8 @@ fn version(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The template as a Markdown file.
 fn download(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let stored = any_version(&call, &key)?;
+    let key = requested_resource_key(&call)?;
+    let stored = version_in_any_state(&call, &key)?;
     Ok(HandlerOutput::blocking(
         call.services,
         move |services: &Services| {
@@ -175,10 +182,10 @@ fn download(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
     let params = &call.params;
     Ok(NewVersion {
-        version: given(params, version).map(|version| version.trim().to_owned()),
+        version: non_blank_param(params, version).map(|version| version.trim().to_owned()),
         message: params.get("commitMsg").unwrap_or_default().to_owned(),
         description: params.get("description").map(str::to_owned),
-        tags: params.get("bizTags").map(read_tags),
+        tags: params.get("bizTags").map(parse_tags),
         overwrites: params.flag("overwrite")?.unwrap_or(false),
         latest: params.get("latestVersion").map(str::to_owned),
         publishes: params.flag("publish")?.unwrap_or(false),
@@ -187,7 +194,7 @@ pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> 
 }
 
 /// The response for a version that is published immediately. Identical content adds no version.
-pub(super) fn published((stored, is_new): &(StoredVersion, bool)) -> Value {
+pub(super) fn published_version_json((stored, is_new): &(StoredVersion, bool)) -> Value {
     json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
 }
 
@@ -195,23 +202,23 @@ pub(super) fn published((stored, is_new): &(StoredVersion, bool)) -> Value {
 pub(super) fn add_version(
     call: &Call<'_>,
     key: Key,
-    body: Option<Body>,
+    body: Option<VersionContent>,
     new: NewVersion,
 ) -> Result<HandlerOutput> {
-    let based_on = given(&call.params, "basedOnVersion")
+    let based_on = non_blank_param(&call.params, "basedOnVersion")
         .unwrap_or_default()
         .trim()
         .to_owned();
-    change(call, |services, caller| async move {
+    apply_change(call, |services, caller| async move {
         let resources = &services.ai.resources;
         let body = match body {
             Some(body) => body,
-            None => resources.body(&key, &based_on, &caller).await?,
+            None => resources.base_version_content(&key, &based_on, &caller).await?,
         };
         let (made, released) = resources.add_version(&key, &body, &new, &caller).await?;
         Ok((
             if new.publishes {
-                published(&made)
+                published_version_json(&made)
             } else {
                 json!(made.0.version)
             },
@@ -221,20 +228,20 @@ pub(super) fn add_version(
 }
 
 /// The prompt in the request.
-fn body(call: &Call<'_>) -> Result<Body> {
-    let template = required(&call.params, "template")?;
+fn parse_prompt_body(call: &Call<'_>) -> Result<VersionContent> {
+    let template = required_param(&call.params, "template")?;
     if template.len() > TEMPLATE_BYTES_MAX {
         return Err(Error::TooLarge(format!(
             "the prompt template exceeds the limit of {} KiB",
             TEMPLATE_BYTES_MAX >> 10
         )));
     }
-    let variables = given(&call.params, "variables")
+    let variables = non_blank_param(&call.params, "variables")
         .map(serde_json::from_str)
         .transpose();
     let variables = variables
         .map_err(|error| Error::Invalid(format!("variables must be a JSON array of variables: {error}")))?;
-    Ok(Body::Prompt(Prompt {
+    Ok(VersionContent::Prompt(Prompt {
         template: template.to_owned(),
         variables: variables.unwrap_or_default(),
     }))
@@ -242,11 +249,11 @@ fn body(call: &Call<'_>) -> Result<Body> {
 
 /// Nacos 3.2.0 route: creates a version and publishes it.
 fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    required(&call.params, "version")?;
-    let (body, mut new) = (body(&call)?, new_version(&call, "version")?);
+    let key = requested_resource_key(&call)?;
+    required_param(&call.params, "version")?;
+    let (body, mut new) = (parse_prompt_body(&call)?, new_version(&call, "version")?);
     new.publishes = true;
-    change(&call, |services, caller| async move {
+    apply_change(&call, |services, caller| async move {
         Ok((
             true,
             services
@@ -260,32 +267,32 @@ fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let has_body =
-        given(&call.params, "template").is_some() || given(&call.params, "basedOnVersion").is_none();
-    let body = has_body.then(|| body(&call)).transpose()?;
+    let key = requested_resource_key(&call)?;
+    let has_body = non_blank_param(&call.params, "template").is_some()
+        || non_blank_param(&call.params, "basedOnVersion").is_none();
+    let body = has_body.then(|| parse_prompt_body(&call)).transpose()?;
     add_version(&call, key, body, new_version(&call, "targetVersion")?)
 }
 
 fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, body) = (named(&call)?, body(&call)?);
+    let (key, body) = (requested_resource_key(&call)?, parse_prompt_body(&call)?);
     let message = call.params.get("commitMsg").unwrap_or_default().to_owned();
-    change(&call, |services, caller| async move {
+    apply_change(&call, |services, caller| async move {
         Ok((
             OK,
             services
                 .ai
                 .resources
-                .change_draft(&key, &body, &message, &caller)
+                .update_draft(&key, &body, &message, &caller)
                 .await?,
         ))
     })
 }
 
-fn describe(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_description(call: Call<'_>) -> Result<HandlerOutput> {
     let description = call.params.required("description")?.to_owned();
-    check_text("description", &description)?;
-    lifecycle::change(&call, move |resource| {
+    check_text_length("description", &description)?;
+    lifecycle::update_resource(&call, move |resource| {
         resource.description = description.as_str().into();
         Ok(Vec::new())
     })

@@ -11,20 +11,20 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
-use super::request::{given, namespace};
+use super::request::{namespace, non_blank_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::ai::skills::key;
-use crate::service::ai::{self, Audience};
+use crate::service::ai::skills::resource_key;
+use crate::service::ai::{self, McpClientKind};
 use crate::service::base::caller::Caller;
-use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
+use crate::service::clients::expensive::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
 use domain::access::VisibilityFilter;
 use domain::ai::resource::{Kind, Resource, StoredVersion};
-use domain::ai::{Object, list, skill, text};
+use domain::ai::{Object, array_field, skill, string_field};
 use domain::config::Pattern;
-use domain::model::{NamespaceId, address, iso_ms};
+use domain::model::{NamespaceId, address, parse_rfc3339_ms};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -37,26 +37,26 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v0.1/servers/{key}/versions/{key}"                            Shown Log Plain version;
     Get "/registry/{key}/.well-known/agent-skills/index.json"           Shown Log Plain skills;
     Get "/registry/{key}/.well-known/agent-skills/{key}"                Shown Log Plain skill_archive;
-    Get "/registry/{key}/.well-known/agent-skills/{key}/SKILL.md"       Shown Log Plain skill_text;
+    Get "/registry/{key}/.well-known/agent-skills/{key}/SKILL.md"       Shown Log Plain skill_markdown;
     Get "/registry/{key}/api/search"                                    Shown Log Plain search_skills;
 };
 
 /// Maximum and default number of servers on a page.
-const PAGE_MAX: usize = 100;
-const PAGE: usize = 30;
+const PAGE_SIZE_MAX: usize = 100;
+const DEFAULT_PAGE_SIZE: usize = 30;
 
 /// The schema URL by which clients recognize the index format.
 const SKILLS_SCHEMA: &str = "https://schemas.agentskills.io/discovery/0.2.0/schema.json";
 
 /// A view of the registry, restricted to the resources that a client may see.
-struct Reader {
+struct AiRegistryView {
     services: Arc<Services>,
     caller: Caller,
 }
 
-impl Reader {
-    fn of(call: &Call<'_>) -> Reader {
-        Reader {
+impl AiRegistryView {
+    fn from_request(call: &Call<'_>) -> AiRegistryView {
+        AiRegistryView {
             services: Arc::clone(call.services),
             caller: call.caller(),
         }
@@ -66,7 +66,7 @@ impl Reader {
     fn server(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<Value> {
         let servers = &self.services.ai.mcp;
         let found = servers
-            .server(namespace, name, version, Audience::Registry, &self.caller)?
+            .server_json(namespace, name, version, McpClientKind::Registry, &self.caller)?
             .render()?;
         let found: Object =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
@@ -82,29 +82,29 @@ fn with_cors_header(mut reply: Reply) -> Reply {
     reply
 }
 
-fn answer(value: &Value) -> Result<HandlerOutput> {
+fn json_reply(value: &Value) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(with_cors_header(reply::json(JSON, value))))
 }
 
 /// Runs an expensive read that needs up to the given number of bytes.
-fn answer_blocking(
+fn reply_on_blocking_thread(
     call: &Call<'_>,
     bytes: usize,
-    read: impl FnOnce(&Reader) -> Result<Reply> + Send + 'static,
+    read: impl FnOnce(&AiRegistryView) -> Result<Reply> + Send + 'static,
 ) -> Result<HandlerOutput> {
-    let reader = Reader::of(call);
+    let reader = AiRegistryView::from_request(call);
     let answer = HandlerOutput::blocking(call.services, move |_| Ok(with_cors_header(read(&reader)?)));
-    call.expensive(bytes, answer)
+    call.run_with_read_permit(bytes, answer)
 }
 
 /// The page size that the client requests.
 fn limit(call: &Call<'_>) -> Result<usize> {
-    let Some(text) = given(&call.params, "limit") else {
-        return Ok(PAGE);
+    let Some(text) = non_blank_param(&call.params, "limit") else {
+        return Ok(DEFAULT_PAGE_SIZE);
     };
     let limit = text.trim().parse().ok();
-    let limit = limit.filter(|limit| (1..=PAGE_MAX).contains(limit));
-    limit.ok_or_else(|| Error::Invalid(format!("limit must be a number from 1 to {PAGE_MAX}")))
+    let limit = limit.filter(|limit| (1..=PAGE_SIZE_MAX).contains(limit));
+    limit.ok_or_else(|| Error::Invalid(format!("limit must be a number from 1 to {PAGE_SIZE_MAX}")))
 }
 
 /// The pagination cursor. It includes the search term, because VS Code sends that only for the first page. It contains
@@ -118,9 +118,9 @@ struct Cursor {
 }
 
 impl Cursor {
-    fn of(call: &Call<'_>) -> Result<Cursor> {
-        let search = given(&call.params, "search").map(str::to_owned);
-        let Some(text) = given(&call.params, "cursor") else {
+    fn from_request(call: &Call<'_>) -> Result<Cursor> {
+        let search = non_blank_param(&call.params, "search").map(str::to_owned);
+        let Some(text) = non_blank_param(&call.params, "cursor") else {
             let search = search.unwrap_or_default();
             return Ok(Cursor {
                 search,
@@ -154,14 +154,14 @@ struct ServerListFilter {
 }
 
 impl ServerListFilter {
-    fn of(call: &Call<'_>, cursor: &Cursor) -> Result<ServerListFilter> {
+    fn from_request(call: &Call<'_>, cursor: &Cursor) -> Result<ServerListFilter> {
         // The `+` of a UTC offset becomes a space if the client does not escape it.
-        let since = given(&call.params, "updated_since").map(|text| {
-            iso_ms(&text.trim().replace(' ', "+")).ok_or_else(|| {
+        let since = non_blank_param(&call.params, "updated_since").map(|text| {
+            parse_rfc3339_ms(&text.trim().replace(' ', "+")).ok_or_else(|| {
                 Error::Invalid("updated_since must be a timestamp such as 2026-01-31T12:00:00Z".to_owned())
             })
         });
-        let version = given(&call.params, "version").filter(|version| *version != "latest");
+        let version = non_blank_param(&call.params, "version").filter(|version| *version != "latest");
         Ok(ServerListFilter {
             search: cursor.search.to_lowercase(),
             version: version.map(str::to_owned),
@@ -170,17 +170,17 @@ impl ServerListFilter {
     }
 
     /// Whether a server of the list passes the filters.
-    fn includes(&self, server: &Object) -> bool {
+    fn matches_server(&self, server: &Object) -> bool {
         let detail = match &self.version {
-            Some(version) => list(server, "versionDetails")
+            Some(version) => array_field(server, "versionDetails")
                 .iter()
                 .find(|it| it["version"] == **version),
             None => server.get("versionDetail"),
         };
-        let released_ms = detail.and_then(|detail| iso_ms(detail["release_date"].as_str()?));
+        let released_ms = detail.and_then(|detail| parse_rfc3339_ms(detail["release_date"].as_str()?));
         // Release times have a resolution of one second.
         let is_recent = |since_ms: i64| released_ms.is_none_or(|ms| ms > since_ms - 1_000);
-        let name = text(server, "name").unwrap_or_default().to_lowercase();
+        let name = string_field(server, "name").unwrap_or_default().to_lowercase();
         name.contains(&self.search) && detail.is_some() && self.since_ms.is_none_or(is_recent)
     }
 }
@@ -188,9 +188,12 @@ impl ServerListFilter {
 /// One version of each server, by name.
 fn servers(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = namespace(&call)?;
-    let (cursor, limit) = (Cursor::of(&call)?, limit(&call)?);
-    let (wanted, pattern) = (ServerListFilter::of(&call, &cursor)?, Pattern::contains(""));
-    answer_blocking(&call, LIST_BYTES, move |reader| {
+    let (cursor, limit) = (Cursor::from_request(&call)?, limit(&call)?);
+    let (wanted, pattern) = (
+        ServerListFilter::from_request(&call, &cursor)?,
+        Pattern::contains(""),
+    );
+    reply_on_blocking_thread(&call, LIST_RESERVATION_BYTES, move |reader| {
         let whole = domain::model::PageRequest {
             number: 1,
             size: usize::MAX,
@@ -201,9 +204,9 @@ fn servers(call: Call<'_>) -> Result<HandlerOutput> {
             .mcp
             .list(&namespace, &pattern, &VisibilityFilter::everything(), whole);
         let mut rest = all.items.iter().filter(|server| {
-            let name = text(server, "name").unwrap_or_default();
+            let name = string_field(server, "name").unwrap_or_default();
             name > cursor.last.as_str()
-                && wanted.includes(server)
+                && wanted.matches_server(server)
                 && reader
                     .services
                     .ai
@@ -212,7 +215,7 @@ fn servers(call: Call<'_>) -> Result<HandlerOutput> {
         });
         let (mut shown, mut last) = (Vec::new(), None);
         for server in rest.by_ref().take(limit) {
-            let name = text(server, "name").unwrap_or_default();
+            let name = string_field(server, "name").unwrap_or_default();
             // Skip a server that was deleted concurrently or is unreadable after an edit, so that the others are still
             // listed.
             shown.extend(reader.server(&namespace, name, wanted.version.as_deref()).ok());
@@ -232,19 +235,19 @@ fn servers(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn versions(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = (namespace(&call)?, call.request.segment(1)?);
-    let reader = Reader::of(&call);
+    let reader = AiRegistryView::from_request(&call);
     let summary = call
         .services
         .ai
         .mcp
-        .summary(&namespace, &name, Audience::Registry, &reader.caller)?;
+        .summary(&namespace, &name, McpClientKind::Registry, &reader.caller)?;
     let versions = summary.versions();
     let versions = versions.map(|version| reader.server(&namespace, &name, Some(version)));
     // Skip unreadable versions, so that the others are still listed.
     let (read, failed): (Vec<_>, Vec<_>) = versions.partition(Result::is_ok);
     let versions = if read.is_empty() { failed } else { read };
     let versions = versions.into_iter().collect::<Result<Vec<_>>>()?;
-    answer(&json!({"servers": versions, "metadata": {"count": versions.len()}}))
+    json_reply(&json!({"servers": versions, "metadata": {"count": versions.len()}}))
 }
 
 fn version(call: Call<'_>) -> Result<HandlerOutput> {
@@ -254,7 +257,7 @@ fn version(call: Call<'_>) -> Result<HandlerOutput> {
         call.request.segment(0)?,
     );
     let version = (version != "latest").then_some(version.as_str());
-    answer(&Reader::of(&call).server(&namespace, &name, version)?)
+    json_reply(&AiRegistryView::from_request(&call).server(&namespace, &name, version)?)
 }
 
 /// A server as the MCP Registry describes it.
@@ -277,7 +280,7 @@ fn registry_json(server: &Object) -> Value {
         }
     }
     // VS Code shows an empty page if the first server on it has no description.
-    if text(&shown, "description").is_none() {
+    if string_field(&shown, "description").is_none() {
         let name = shown.get("name").cloned().unwrap_or_default();
         shown.insert("description".to_owned(), name);
     }
@@ -290,7 +293,7 @@ fn registry_json(server: &Object) -> Value {
     json!({
         "server": shown,
         "_meta": {"io.modelcontextprotocol.registry/official": {
-            "status": text(server, "status").unwrap_or("active"),
+            "status": string_field(server, "status").unwrap_or("active"),
             "publishedAt": field("release_date"),
             "updatedAt": field("release_date"),
             "isLatest": field("is_latest").unwrap_or_default(),
@@ -301,11 +304,11 @@ fn registry_json(server: &Object) -> Value {
 /// Addresses at which clients reach the MCP server: those in its `server.json`, those of a gateway, or else its own
 /// endpoints.
 fn remotes(server: &Object) -> Vec<Value> {
-    if let named @ [_, ..] = list(server, "remotes") {
+    if let named @ [_, ..] = array_field(server, "remotes") {
         return named.to_vec();
     }
-    let front = list(server, "frontendEndpoints");
-    let protocol = text(server, "frontProtocol").or_else(|| text(server, "protocol"));
+    let front = array_field(server, "frontendEndpoints");
+    let protocol = string_field(server, "frontProtocol").or_else(|| string_field(server, "protocol"));
     let kind = match protocol {
         Some("mcp-sse") => "sse",
         Some("mcp-streamable") => "streamable-http",
@@ -313,16 +316,16 @@ fn remotes(server: &Object) -> Vec<Value> {
         _ => return Vec::new(),
     };
     let endpoints = if front.is_empty() {
-        list(server, "backendEndpoints")
+        array_field(server, "backendEndpoints")
     } else {
         front
     };
     let remote = |endpoint: &Object| {
-        let scheme = text(endpoint, "protocol")
+        let scheme = string_field(endpoint, "protocol")
             .filter(|scheme| *scheme == "https")
             .unwrap_or("http");
-        let address = address::join(text(endpoint, "address")?, endpoint.get("port")?);
-        let path = text(endpoint, "path").unwrap_or_default();
+        let address = address::join_host_port(string_field(endpoint, "address")?, endpoint.get("port")?);
+        let path = string_field(endpoint, "path").unwrap_or_default();
         let slash = if path.is_empty() || path.starts_with('/') {
             ""
         } else {
@@ -341,7 +344,7 @@ fn remotes(server: &Object) -> Vec<Value> {
         .collect()
 }
 
-impl Reader {
+impl AiRegistryView {
     /// The skills that the client can install.
     fn skills(
         &self,
@@ -354,7 +357,7 @@ impl Reader {
             .list(Kind::Skill, namespace)
             .into_iter();
         all.filter_map(move |(name, resource)| {
-            let latest = resource.select(Kind::Skill, None, None)?.clone();
+            let latest = resource.select_version(Kind::Skill, None, None)?.clone();
             let is_seen =
                 self.services
                     .ai
@@ -367,11 +370,11 @@ impl Reader {
 
 /// The index of the skills that clients can install.
 fn skills(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = ai::namespace(Some(&call.request.segment(3)?))?;
-    answer_blocking(&call, SKILL_BYTES, move |reader| {
+    let namespace = ai::parse_namespace(Some(&call.request.segment(3)?))?;
+    reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
         let mut shown = Vec::new();
         for (name, resource, latest) in reader.skills(&namespace) {
-            let key = key(Kind::Skill, &namespace, &name);
+            let key = resource_key(Kind::Skill, &namespace, &name);
             let digest = match key.and_then(|key| reader.services.ai.resources.skill_digest(&key, &latest)) {
                 Ok(digest) => digest,
                 Err(error) => {
@@ -398,8 +401,10 @@ fn skills(call: Call<'_>) -> Result<HandlerOutput> {
 /// Skills that have every word of `q` in their name, description or tags. With `SKILLS_API_URL` set to
 /// `http://HOST/registry/NAMESPACE`, `npx skills find` calls this route and installs from the `source` in the response.
 fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = ai::namespace(Some(&call.request.segment(2)?))?;
-    let words = given(&call.params, "q").unwrap_or_default().to_lowercase();
+    let namespace = ai::parse_namespace(Some(&call.request.segment(2)?))?;
+    let words = non_blank_param(&call.params, "q")
+        .unwrap_or_default()
+        .to_lowercase();
     let limit = limit(&call)?;
     let header = |name| call.request.header(name).map(str::to_owned);
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
@@ -416,7 +421,7 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
         header("host").unwrap_or_default(),
         namespace.as_public_str()
     );
-    answer_blocking(&call, LIST_BYTES, move |reader| {
+    reply_on_blocking_thread(&call, LIST_RESERVATION_BYTES, move |reader| {
         let has_words = |(name, resource, _): &(Box<str>, Arc<Resource>, StoredVersion)| {
             let text = format!("{name} {} {}", resource.description, resource.tags.join(" "));
             let text = text.to_lowercase();
@@ -439,9 +444,9 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The files of the latest version of a skill.
-fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
+fn files(reader: &AiRegistryView, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
     let missing = || Error::NotFound(format!("skill {name} not found"));
-    let key = key(Kind::Skill, namespace, name).map_err(|_| missing())?;
+    let key = resource_key(Kind::Skill, namespace, name).map_err(|_| missing())?;
     let resources = &reader.services.ai.resources;
     let latest = resources
         .resolve_version(&key, None, None, &reader.caller)
@@ -452,12 +457,12 @@ fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::
 /// `NAME.zip`, with `SKILL.md` at its root.
 fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file) = (
-        ai::namespace(Some(&call.request.segment(3)?))?,
+        ai::parse_namespace(Some(&call.request.segment(3)?))?,
         call.request.segment(0)?,
     );
     let name = file.strip_suffix(".zip").map(str::to_owned);
     let name = name.ok_or_else(|| Error::NotFound(format!("file {file} not found")))?;
-    answer_blocking(&call, SKILL_BYTES, move |reader| {
+    reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
         let packed = skill::pack_files(&files(reader, &namespace, &name)?, "");
         let packed = packed.map_err(|error| Error::Internal(error.to_string()))?;
         let mut reply = reply::json(JSON, &());
@@ -468,14 +473,14 @@ fn skill_archive(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn skill_text(call: Call<'_>) -> Result<HandlerOutput> {
+fn skill_markdown(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = (
-        ai::namespace(Some(&call.request.segment(4)?))?,
+        ai::parse_namespace(Some(&call.request.segment(4)?))?,
         call.request.segment(1)?,
     );
-    answer_blocking(&call, SKILL_BYTES, move |reader| {
+    reply_on_blocking_thread(&call, SKILL_RESERVATION_BYTES, move |reader| {
         let main = files(reader, &namespace, &name)?
-            .remove(skill::MAIN)
+            .remove(skill::SKILL_MD_FILE_NAME)
             .unwrap_or_default();
         let mut reply = reply::text(main.content);
         let markdown = HeaderValue::from_static("text/markdown;charset=UTF-8");

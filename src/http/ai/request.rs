@@ -24,8 +24,8 @@ macro_rules! twins {
             path: $path,
             access: $crate::http::routes::Access::Checked,
             needs: match $crate::http::routes::Verb::$verb {
-                $crate::http::routes::Verb::Get => $crate::http::routes::Needs::Log,
-                _ => $crate::http::routes::Needs::Leader,
+                $crate::http::routes::Verb::Get => $crate::http::routes::RequiredData::Log,
+                _ => $crate::http::routes::RequiredData::Leader,
             },
             dialect: $crate::http::dialect::Dialect::V3,
             handler: $handler,
@@ -44,30 +44,30 @@ pub(super) use twins;
 pub(super) const OK: &str = "ok";
 
 /// Returns the value of a parameter, unless it is missing or blank.
-pub(super) fn given<'p>(params: &'p Params<'_>, name: &str) -> Option<&'p str> {
+pub(super) fn non_blank_param<'p>(params: &'p Params<'_>, name: &str) -> Option<&'p str> {
     params.get(name).filter(|text| !text.trim().is_empty())
 }
 
-/// Like [`given`], for a required parameter.
-pub(super) fn required<'p>(params: &'p Params<'_>, name: &'static str) -> Result<&'p str> {
-    given(params, name).ok_or(Error::missing(name))
+/// Like [`non_blank_param`], for a required parameter.
+pub(super) fn required_param<'p>(params: &'p Params<'_>, name: &'static str) -> Result<&'p str> {
+    non_blank_param(params, name).ok_or(Error::missing_parameter(name))
 }
 
 /// The namespace in a request.
 pub(super) fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    ai::namespace(call.params.get("namespaceId"))
+    ai::parse_namespace(call.params.get("namespaceId"))
 }
 
 /// The filter that restricts a list to the resources that the client may see.
-pub(super) fn visible(call: &Call<'_>, namespace: &NamespaceId) -> Result<VisibilityFilter> {
-    call.visible(domain::access::Kind::Ai, Some(namespace))
+pub(super) fn visibility_filter(call: &Call<'_>, namespace: &NamespaceId) -> Result<VisibilityFilter> {
+    call.visibility_filter(domain::access::Kind::Ai, Some(namespace))
 }
 
 /// The name pattern of a list request. Without `search`, the name must match exactly, unless it contains a `*`, as sent
 /// by `nacos-cli`.
 pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
     let text = params.get(name).unwrap_or_default();
-    match given(params, "search") {
+    match non_blank_param(params, "search") {
         None => Ok(Pattern::blur(text)),
         Some("accurate") => Ok(Pattern::accurate(text)),
         Some("blur") => Ok(Pattern::contains(text)),
@@ -77,7 +77,7 @@ pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
 
 /// The response to a dry run or a proposal, and to any change with `withRelease=true`.
 #[derive(Serialize)]
-struct WithRelease<T> {
+struct ResultWithRelease<T> {
     #[serde(flatten)]
     released: ReleaseResult,
     /// The regular result of the change.
@@ -85,7 +85,7 @@ struct WithRelease<T> {
 }
 
 /// Applies a change with the release options of the request, and responds with its result.
-pub(super) fn change<T, F>(
+pub(super) fn apply_change<T, F>(
     call: &Call<'_>,
     change: impl FnOnce(Arc<Services>, Caller) -> F,
 ) -> Result<HandlerOutput>
@@ -94,16 +94,16 @@ where
     F: Future<Output = Result<(T, ReleaseResult)>> + Send + 'static,
 {
     let (caller, dialect) = (call.caller_with_release_options()?, call.route.dialect);
-    let is_plain = caller.routing.is_immediate() && !call.wants_release()?;
+    let is_plain = caller.routing.is_immediate() && !call.includes_release_id()?;
     let changed = Box::pin(change(Arc::clone(call.services), caller));
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let (result, released) = changed.await?;
         if !is_plain {
-            return Ok(dialect.reply(WithRelease { released, result }));
+            return Ok(dialect.reply(ResultWithRelease { released, result }));
         }
         let mut answer = dialect.reply(result);
         if !released.warnings.is_empty() {
-            reply::warn(answer.headers_mut(), &released.warnings.join("; "));
+            reply::add_warning_header(answer.headers_mut(), &released.warnings.join("; "));
         }
         Ok(answer)
     }))

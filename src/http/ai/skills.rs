@@ -6,16 +6,18 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::client;
-use super::lifecycle::{is_public, named};
-use super::prompt::{self, add_version, any_version, published, version_json};
+use super::lifecycle::{is_public, requested_resource_key};
+use super::prompt::{self, add_version, published_version_json, version_in_any_state, version_json};
 use super::request::twins;
-use super::request::{OK, change, given, namespace, pattern, required, visible};
+use super::request::{
+    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai;
-use crate::service::ai::skills::{Body, NewVersion, key};
-use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
+use crate::service::ai::skills::{NewVersion, VersionContent, resource_key};
+use crate::service::clients::expensive::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
 use crate::service::release::ReleaseResult;
 use domain::access;
 use domain::ai::resource::{Kind, Resource};
@@ -50,18 +52,21 @@ fn summary(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
         "labels": resource.labels_with_latest(),
         "editingVersion": resource.draft().map(|stored| &stored.version),
         "reviewingVersion": null,
-        "onlineCnt": resource.online().count(),
+        "onlineCnt": resource.online_versions().count(),
         "downloadCount": 0,
     })
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
-    let (pattern, visible) = (pattern(&call.params, "skillName")?, visible(&call, &namespace)?);
-    let text = |name| given(&call.params, name).map(str::to_owned);
+    let (pattern, visible) = (
+        pattern(&call.params, "skillName")?,
+        visibility_filter(&call, &namespace)?,
+    );
+    let text = |name| non_blank_param(&call.params, name).map(str::to_owned);
     let (owner, tag) = (text("owner"), text("bizTag"));
     let scope = text("scope").map(|scope| is_public(&scope)).transpose()?;
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         let mut found = services.ai.resources.list(Kind::Skill, &namespace);
         found.retain(|(name, resource)| {
             owner.as_ref().is_none_or(|owner| **owner == *resource.owner)
@@ -70,7 +75,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
                     .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag))
                 && scope.is_none_or(|scope| scope == resource.is_public)
                 && pattern.matches(name)
-                && visible.shows(&access::Resource::ai(&namespace, Some(name)))
+                && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.paginate(found);
         list.reply(PageJson::lazy(&found, |(name, resource)| {
@@ -80,7 +85,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
+    let key = requested_resource_key(&call)?;
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let mut shown = summary(&key.namespace, &key.name, &resource);
     let versions = resource.versions.iter().rev();
@@ -91,34 +96,40 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn version(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let stored = any_version(&call, &key)?;
+    let key = requested_resource_key(&call)?;
+    let stored = version_in_any_state(&call, &key)?;
     let answer = call.reply_blocking(move |services| {
-        let mut card = services.ai.resources.skill_files(&key, &stored.version)?.card();
+        let mut card = services
+            .ai
+            .resources
+            .skill_files(&key, &stored.version)?
+            .to_card_json();
         card["namespaceId"] = key.namespace.as_public_str().into();
         card["version"] = (&*stored.version).into();
         Ok(card)
     });
-    call.expensive(SKILL_BYTES, answer?)
+    call.run_with_read_permit(SKILL_RESERVATION_BYTES, answer?)
 }
 
 fn download(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = named(&call)?;
-    let stored = any_version(&call, &key)?;
+    let key = requested_resource_key(&call)?;
+    let stored = version_in_any_state(&call, &key)?;
     let answer = HandlerOutput::blocking(call.services, move |services| {
-        client::zip(services, &key, &stored)
+        client::zip_reply(services, &key, &stored)
     });
-    call.expensive(LIST_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
 }
 
-fn file(call: &Call<'_>) -> Result<Bytes> {
+fn uploaded_file(call: &Call<'_>) -> Result<Bytes> {
     let file = call.request.file()?.filter(|file| !file.is_empty());
     file.ok_or_else(|| Error::Invalid("the uploaded file is missing or empty".to_owned()))
 }
 
 fn new_version(call: &Call<'_>) -> Result<NewVersion> {
     Ok(NewVersion {
-        is_public: given(&call.params, "scope").map(is_public).transpose()?,
+        is_public: non_blank_param(&call.params, "scope")
+            .map(is_public)
+            .transpose()?,
         ..prompt::new_version(call, "targetVersion")?
     })
 }
@@ -126,9 +137,9 @@ fn new_version(call: &Call<'_>) -> Result<NewVersion> {
 /// Creates a draft from a zip file with one skill, and responds with its name. As in Nacos, `targetVersion` applies
 /// only if the files specify no version. `version` always applies.
 fn upload(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, mut new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
-    let version = given(&call.params, "version").map(str::to_owned);
-    change(&call, |services, caller| async move {
+    let (namespace, file, mut new) = (namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
+    let version = non_blank_param(&call.params, "version").map(str::to_owned);
+    apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
         let files = resources.unpack_skill(file).await?;
         let outside = skill::paths_outside_skills(&files);
@@ -137,8 +148,8 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
             (skill.version, new.version) = (Ok(None), version);
         }
         let (key, body) = (
-            key(Kind::Skill, &namespace, &skill.name)?,
-            Body::Skill(Arc::new(skill)),
+            resource_key(Kind::Skill, &namespace, &skill.name)?,
+            VersionContent::Skill(Arc::new(skill)),
         );
         let (made, mut released) = resources.add_version(&key, &body, &new, &caller).await?;
         if !outside.is_empty() {
@@ -150,7 +161,7 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
         }
         Ok((
             if new.publishes {
-                published(&made)
+                published_version_json(&made)
             } else {
                 json!(key.name)
             },
@@ -161,20 +172,20 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
 fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
-    change(&call, |services, caller| async move {
+    let (namespace, file, new) = (namespace(&call)?, uploaded_file(&call)?, new_version(&call)?);
+    apply_change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
         let (skills, failed) = Skill::all_from_files(resources.unpack_skill(file).await?);
         let failure = |name: &str, reason: String| json!({"name": name, "reason": reason});
         let mut failed: Vec<_> = failed
             .iter()
-            .map(|(folder, why)| failure(folder, why.to_string()))
+            .map(|(dir, why)| failure(dir, why.to_string()))
             .collect();
         let (mut succeeded, mut all) = (Vec::new(), ReleaseResult::default());
         for skill in skills {
             let (key, body) = (
-                key(Kind::Skill, &namespace, &skill.name)?,
-                Body::Skill(Arc::new(skill)),
+                resource_key(Kind::Skill, &namespace, &skill.name)?,
+                VersionContent::Skill(Arc::new(skill)),
             );
             match resources.add_version(&key, &body, &new, &caller).await {
                 Ok((_, released)) => {
@@ -189,10 +200,10 @@ fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The skill in `skillCard`, whose name must match the one in the request.
-fn card(call: &Call<'_>) -> Result<Skill> {
-    let card = ai::object("skillCard", required(&call.params, "skillCard")?)?;
+fn parse_skill_card(call: &Call<'_>) -> Result<Skill> {
+    let card = ai::parse_json_object("skillCard", required_param(&call.params, "skillCard")?)?;
     let skill = Skill::from_card(&card).map_err(|error| Error::Invalid(error.to_string()))?;
-    match given(&call.params, "skillName") {
+    match non_blank_param(&call.params, "skillName") {
         Some(name) if name != skill.name => Err(Error::Invalid(format!(
             "skillName {name} does not match the name {} in skillCard",
             skill.name
@@ -204,23 +215,26 @@ fn card(call: &Call<'_>) -> Result<Skill> {
 /// Creates a draft from `skillCard`, or from the files of another version.
 fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
     let new = new_version(&call)?;
-    if given(&call.params, "basedOnVersion").is_some() {
-        return add_version(&call, named(&call)?, None, new);
+    if non_blank_param(&call.params, "basedOnVersion").is_some() {
+        return add_version(&call, requested_resource_key(&call)?, None, new);
     }
-    let (namespace, skill) = (namespace(&call)?, card(&call)?);
-    let key = key(Kind::Skill, &namespace, &skill.name)?;
-    add_version(&call, key, Some(Body::Skill(Arc::new(skill))), new)
+    let (namespace, skill) = (namespace(&call)?, parse_skill_card(&call)?);
+    let key = resource_key(Kind::Skill, &namespace, &skill.name)?;
+    add_version(&call, key, Some(VersionContent::Skill(Arc::new(skill))), new)
 }
 
 fn change_draft(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, body) = (named(&call)?, Body::Skill(Arc::new(card(&call)?)));
-    change(&call, |services, caller| async move {
+    let (key, body) = (
+        requested_resource_key(&call)?,
+        VersionContent::Skill(Arc::new(parse_skill_card(&call)?)),
+    );
+    apply_change(&call, |services, caller| async move {
         Ok((
             OK,
             services
                 .ai
                 .resources
-                .change_draft(&key, &body, "", &caller)
+                .update_draft(&key, &body, "", &caller)
                 .await?,
         ))
     })

@@ -4,7 +4,7 @@ use http::StatusCode;
 use http::header::USER_AGENT;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::coded;
+use crate::http::reply::with_result_code;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::status::Probe;
 use engine::error::Result;
@@ -26,7 +26,7 @@ pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(()) => call.reply("ok"),
         Err(reason) => {
             let status = StatusCode::INTERNAL_SERVER_ERROR;
-            Ok(HandlerOutput::Ready(coded(
+            Ok(HandlerOutput::Ready(with_result_code(
                 status,
                 30_000,
                 "server error",
@@ -40,7 +40,7 @@ pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) fn is_ready(call: &Call<'_>) -> std::result::Result<(), String> {
     let agent = call.request.headers.get(USER_AGENT);
     let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));
-    call.services.ready(match call.params.get("probe") {
+    call.services.check_probe(match call.params.get("probe") {
         Some("health") => Probe::Health,
         Some("pod") => Probe::Pod,
         _ if is_kubelet => Probe::Pod,

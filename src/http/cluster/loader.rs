@@ -18,8 +18,8 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get  "/v2/core/loader/current"                  Operator      Nothing V1 current;
-    Get  "/v3/admin/core/loader/current"            Operator      Nothing V3 current;
+    Get  "/v2/core/loader/current"                  Operator      Nothing V1 list_local_clients;
+    Get  "/v3/admin/core/loader/current"            Operator      Nothing V3 list_local_clients;
     Get  "/v2/core/loader/cluster"                  Operator      Nothing V1 cluster;
     Get  "/v3/admin/core/loader/cluster"            Operator      Nothing V3 cluster;
     Get  "/v2/core/loader/reloadCurrent"            OperatorWrite Nothing V1 reload_current;
@@ -31,18 +31,18 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Default deviation from the average number of clients above which clients are moved.
-const FACTOR: f64 = 0.1;
+const DEFAULT_LOADER_FACTOR: f64 = 0.1;
 
 /// The response to a successful change: a message in v2, empty in v3.
-fn done(dialect: Dialect, text: &'static str) -> Reply {
+fn success_reply(dialect: Dialect, text: &'static str) -> Reply {
     match dialect {
-        Dialect::V3 => dialect.done(()),
+        Dialect::V3 => dialect.success_reply(()),
         _ => reply::text(text),
     }
 }
 
-/// GET `/current`: all clients of this node by connection ID.
-fn current(call: Call<'_>) -> Result<HandlerOutput> {
+/// GET `/list_local_clients`: all clients of this node by connection ID.
+fn list_local_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let mut clients = clients(call.services);
     if call.route.dialect == Dialect::V3 {
         for client in clients.values_mut() {
@@ -82,10 +82,10 @@ fn clients(services: &Services) -> Map<String, Value> {
 /// GET `/cluster`: the number of clients of each node.
 fn cluster(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, is_v3) = (Arc::clone(call.services), call.route.dialect == Dialect::V3);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let mut shown = cluster_load(
             &services.cluster.nodes().await,
-            if is_v3 { load_v3 } else { load },
+            if is_v3 { node_load_json_v3 } else { node_load_json },
         );
         let threshold = threshold(&shown);
         let threshold = match is_v3 {
@@ -98,7 +98,7 @@ fn cluster(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The load of a node in v2. Numbers are strings, as recorded from Nacos.
-fn load(node: &Node, load: &Load) -> Value {
+fn node_load_json(node: &Node, load: &Load) -> Value {
     json!({
         "address": node.address,
         "metric": {
@@ -110,7 +110,7 @@ fn load(node: &Node, load: &Load) -> Value {
     })
 }
 
-fn load_v3(node: &Node, load: &Load) -> Value {
+fn node_load_json_v3(node: &Node, load: &Load) -> Value {
     json!({
         "address": node.address,
         "sdkConCount": load.clients,
@@ -144,7 +144,7 @@ fn cluster_load(nodes: &[Node], one: impl Fn(&Node, &Load) -> Value) -> Map<Stri
 /// Number of clients above which a node has too many, with the default deviation.
 fn threshold(shown: &Map<String, Value>) -> f64 {
     let average = shown.get("avg").and_then(Value::as_f64).unwrap_or_default();
-    average * (1.0 + FACTOR)
+    average * (1.0 + DEFAULT_LOADER_FACTOR)
 }
 
 /// `/reloadCurrent`: keeps `count` clients and asks the others to connect elsewhere.
@@ -157,7 +157,7 @@ fn reload_current(call: Call<'_>) -> Result<HandlerOutput> {
     call.services
         .clients
         .move_all_but(count, call.params.get("redirectAddress"))?;
-    Ok(HandlerOutput::Ready(done(call.route.dialect, "success")))
+    Ok(HandlerOutput::Ready(success_reply(call.route.dialect, "success")))
 }
 
 /// `/reloadClient`: asks a client to connect elsewhere.
@@ -169,7 +169,9 @@ fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
         .clients
         .move_one(id, call.params.get("redirectAddress"))
     {
-        Ok(()) | Err(Error::NotFound(_)) => Ok(HandlerOutput::Ready(done(call.route.dialect, "success"))),
+        Ok(()) | Err(Error::NotFound(_)) => {
+            Ok(HandlerOutput::Ready(success_reply(call.route.dialect, "success")))
+        }
         Err(error) => Err(error),
     }
 }
@@ -178,18 +180,18 @@ fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
 fn balance(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     // The maintainer client of Nacos sends `loaderFactorStr`.
-    let factor = call.params.any(&["loaderFactor", "loaderFactorStr"]);
+    let factor = call.params.first_present(&["loaderFactor", "loaderFactorStr"]);
     let factor = match factor.map(str::trim) {
-        None | Some("") => FACTOR,
+        None | Some("") => DEFAULT_LOADER_FACTOR,
         Some(text) => match text.trim_end_matches(['f', 'F']).parse() {
             Ok(factor) if (0.0..=1.0).contains(&factor) => factor,
             _ => return Err(invalid_factor_error(dialect, text)),
         },
     };
     let services = Arc::clone(call.services);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let is_done = services.cluster.balance_clients(factor).await;
-        Ok(done(dialect, if is_done { "Ok" } else { "Fail" }))
+        Ok(success_reply(dialect, if is_done { "Ok" } else { "Fail" }))
     }))
 }
 

@@ -7,32 +7,32 @@ use serde::Deserialize;
 
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, TEXT, coded};
+use crate::http::reply::{self, TEXT, with_result_code};
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
 use engine::telemetry;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Put    "/v1/core/ops/log"                 OperatorWrite Nothing V1       log_v1;
-    Put    "/v1/cs/ops/log"                   OperatorWrite Nothing V1Config log_v1;
-    Put    "/v2/core/ops/log"                 OperatorWrite Nothing V2Core   log;
-    Put    "/v3/admin/core/ops/log"           OperatorWrite Nothing V3       log;
-    Put    "/v3/admin/cs/ops/log"             OperatorWrite Nothing V3       log_of_configs;
-    Put    "/v3/admin/ns/ops/log"             OperatorWrite Nothing V3       log_of_naming;
+    Put    "/v1/core/ops/log"                 OperatorWrite Nothing V1       set_log_level_v1;
+    Put    "/v1/cs/ops/log"                   OperatorWrite Nothing V1Config set_log_level_v1;
+    Put    "/v2/core/ops/log"                 OperatorWrite Nothing V2Core   set_core_log_level;
+    Put    "/v3/admin/core/ops/log"           OperatorWrite Nothing V3       set_core_log_level;
+    Put    "/v3/admin/cs/ops/log"             OperatorWrite Nothing V3       set_config_log_level;
+    Put    "/v3/admin/ns/ops/log"             OperatorWrite Nothing V3       set_naming_log_level;
     Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_v1;
     Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload;
-    Post   "/v1/core/ops/raft"                OperatorWrite Nothing V1Core   raft;
-    Post   "/v2/core/ops/raft"                OperatorWrite Nothing V2Core   raft;
-    Post   "/v3/admin/core/ops/raft"          OperatorWrite Nothing V3       raft;
-    Post   "/v1/core/cluster/switch/lookup"   OperatorWrite Nothing V1       lookup;
-    Put    "/v2/core/cluster/lookup"          OperatorWrite Nothing V2       lookup;
-    Put    "/v3/admin/core/cluster/lookup"    OperatorWrite Nothing V3       lookup;
+    Post   "/v1/core/ops/raft"                OperatorWrite Nothing V1Core   run_raft_command;
+    Post   "/v2/core/ops/raft"                OperatorWrite Nothing V2Core   run_raft_command;
+    Post   "/v3/admin/core/ops/raft"          OperatorWrite Nothing V3       run_raft_command;
+    Post   "/v1/core/cluster/switch/lookup"   OperatorWrite Nothing V1       switch_member_lookup;
+    Put    "/v2/core/cluster/lookup"          OperatorWrite Nothing V2       switch_member_lookup;
+    Put    "/v3/admin/core/cluster/lookup"    OperatorWrite Nothing V3       switch_member_lookup;
     Put    "/v2/core/cluster/node/list"       OperatorWrite Nothing V2       update_nodes;
     Put    "/v3/admin/core/cluster/node/list" OperatorWrite Nothing V3       update_nodes;
     Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       leave;
     Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       leave;
-    Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       report;
+    Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       receive_node_report;
 };
 
 /// Sets a log level from `logName` and `logLevel`, given as parameters or in a JSON body.
@@ -46,48 +46,52 @@ fn set_level(call: &Call<'_>) -> Result<(String, String)> {
     let json: Option<LevelJson> = serde_json::from_slice(&call.request.body).ok();
     let (name, level) = json.map_or((None, None), |json| (json.log_name, json.log_level));
     let given = |name| call.params.get(name).map(str::to_owned);
-    let name = given("logName").or(name).ok_or(Error::missing("logName"))?;
-    let level = given("logLevel").or(level).ok_or(Error::missing("logLevel"))?;
+    let name = given("logName")
+        .or(name)
+        .ok_or(Error::missing_parameter("logName"))?;
+    let level = given("logLevel")
+        .or(level)
+        .ok_or(Error::missing_parameter("logLevel"))?;
     telemetry::set_level(&name, &level).map_err(Error::Invalid)?;
     Ok((name, level))
 }
 
-fn log_v1(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_log_level_v1(call: Call<'_>) -> Result<HandlerOutput> {
     set_level(&call)?;
     // Nacos responds with the text `200`.
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
 
 /// The error for a missing parameter. For these operations, API v3 describes the parameter instead of naming it.
-fn missing(what: &'static str) -> Error {
+fn missing_parameter_error(what: &'static str) -> Error {
     Error::Missing { name: what, kind: "" }
 }
 
-fn log(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_core_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     let is_v3 = call.route.dialect == Dialect::V3;
     set_level(&call).map_err(|error| match error {
-        Error::Missing { name: "logName", .. } if is_v3 => missing("Log name"),
-        Error::Missing { name: "logLevel", .. } if is_v3 => missing("Log level"),
+        Error::Missing { name: "logName", .. } if is_v3 => missing_parameter_error("Log name"),
+        Error::Missing { name: "logLevel", .. } if is_v3 => missing_parameter_error("Log level"),
         error => error,
     })?;
-    call.done(())
+    call.reply_success(())
 }
 
-fn log_of_configs(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_config_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     let (name, level) = set_level(&call)?;
-    call.done(format!(
+    call.reply_success(format!(
         "Log level updated successfully! Module: {name}, Log Level: {level}"
     ))
 }
 
-fn log_of_naming(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_naming_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     set_level(&call)?;
-    call.done("ok")
+    call.reply_success("ok")
 }
 
 /// Nacos reloads its cache from the database on this route. This server has a single store, so there is nothing to do.
 fn reload(call: Call<'_>) -> Result<HandlerOutput> {
-    call.done("Local cache updated from store successfully!")
+    call.reply_success("Local cache updated from store successfully!")
 }
 
 fn reload_v1(_call: Call<'_>) -> Result<HandlerOutput> {
@@ -96,7 +100,7 @@ fn reload_v1(_call: Call<'_>) -> Result<HandlerOutput> {
 
 /// An error response with status 200, the format of these errors in v1 and v2.
 fn error_with_status_200(code: i32, message: &str) -> HandlerOutput {
-    HandlerOutput::Ready(coded(StatusCode::OK, code, message, ()))
+    HandlerOutput::Ready(with_result_code(StatusCode::OK, code, message, ()))
 }
 
 #[derive(Deserialize)]
@@ -107,7 +111,7 @@ struct RaftJson {
 }
 
 /// Checks that command and value are present. API v3 names the missing one.
-fn check_raft(call: &Call<'_>) -> Result<()> {
+fn check_raft_params(call: &Call<'_>) -> Result<()> {
     let body: serde_json::Value = serde_json::from_slice(&call.request.body).unwrap_or_default();
     let is_given = |name: &str| {
         let in_body = body.get(name).and_then(serde_json::Value::as_str);
@@ -116,7 +120,7 @@ fn check_raft(call: &Call<'_>) -> Result<()> {
     };
     for (name, shown) in [("command", "Raft command"), ("value", "Raft command value")] {
         if !is_given(name) {
-            return Err(missing(shown));
+            return Err(missing_parameter_error(shown));
         }
     }
     Ok(())
@@ -144,10 +148,10 @@ fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> 
     })
 }
 
-fn raft(call: Call<'_>) -> Result<HandlerOutput> {
+fn run_raft_command(call: Call<'_>) -> Result<HandlerOutput> {
     let is_v3 = call.route.dialect == Dialect::V3;
     if is_v3 {
-        check_raft(&call)?;
+        check_raft_params(&call)?;
     }
     let address = match raft_command(&call)? {
         Ok(address) => address,
@@ -155,7 +159,7 @@ fn raft(call: Call<'_>) -> Result<HandlerOutput> {
         Err(reason) => return Ok(error_with_status_200(500, &reason)),
     };
     let services = Arc::clone(call.services);
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.cluster.transfer_leadership_to_address(&address).await },
         (),
     )
@@ -169,7 +173,7 @@ fn membership_change_unsupported() -> Error {
     )
 }
 
-fn lookup(call: Call<'_>) -> Result<HandlerOutput> {
+fn switch_member_lookup(call: Call<'_>) -> Result<HandlerOutput> {
     let kind = call.params.get("type").filter(|kind| !kind.trim().is_empty());
     kind.ok_or(Error::Missing {
         name: "type",
@@ -200,7 +204,7 @@ fn leave(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Nacos nodes report their state to each other on this route. This server uses the peer port instead.
-fn report(call: Call<'_>) -> Result<HandlerOutput> {
+fn receive_node_report(call: Call<'_>) -> Result<HandlerOutput> {
     let body: std::result::Result<serde_json::Value, _> = serde_json::from_slice(&call.request.body);
     match body {
         Ok(_) => Ok(error_with_status_200(400, "Node information is illegal")),

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::health::{liveness, readiness};
 use crate::api_code::quoted;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, JSON, Reply, coded};
+use crate::http::reply::{self, JSON, Reply, with_result_code};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::cluster::nodes::Node;
@@ -35,7 +35,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/admin/core/state/readiness"     Open     Nothing V3     readiness;
     Get "/v3/admin/core/ops/readiness"       Open     Nothing V3     readiness;
     Get "/v3/admin/core/plugin/list"         Operator Nothing V3     plugins;
-    Get "/v3/console/server/state"           Open     Nothing V3     state_of_console;
+    Get "/v3/console/server/state"           Open     Nothing V3     console_server_state;
     Get "/v3/console/health/liveness"        Open     Nothing V3     liveness;
     Get "/v3/console/health/readiness"       Open     Nothing V3     readiness;
 };
@@ -66,11 +66,11 @@ fn state_name(node: &Node) -> &'static str {
 }
 
 /// All nodes, and this one.
-async fn all_and_this(services: &Services) -> Result<(Vec<Node>, Node)> {
+async fn all_nodes_and_local_node(services: &Services) -> Result<(Vec<Node>, Node)> {
     let (nodes, address) = (services.cluster.nodes().await, services.node.address());
     let own = nodes
         .iter()
-        .find(|node| address::same(&node.address, &address))
+        .find(|node| address::same_host_and_port(&node.address, &address))
         .cloned();
     let own =
         own.ok_or_else(|| Error::Internal(format!("node {address} is missing from its own member list")))?;
@@ -79,8 +79,8 @@ async fn all_and_this(services: &Services) -> Result<(Vec<Node>, Node)> {
 
 fn local_node(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
-        let (_, own) = all_and_this(&services).await?;
+    call.reply_async(async move {
+        let (_, own) = all_nodes_and_local_node(&services).await?;
         Ok(node_json(&own))
     })
 }
@@ -90,14 +90,14 @@ fn node_filter(call: &Call<'_>) -> std::result::Result<impl Fn(&&Node) -> bool +
     const STATES: &[&str] = &["STARTING", "UP", "SUSPICIOUS", "DOWN", "ISOLATION"];
     let beginning = call
         .params
-        .any(&["address", "keyword"])
+        .first_present(&["address", "keyword"])
         .unwrap_or_default()
         .to_owned();
     let state = call.params.get("state").unwrap_or_default().to_ascii_uppercase();
     if !state.is_empty() && !STATES.contains(&state.as_str()) {
         let asked = call.params.get("state").unwrap_or_default();
         let text = format!("Illegal state: {}", quoted(asked));
-        return Err(Box::new(coded(
+        return Err(Box::new(with_result_code(
             StatusCode::BAD_REQUEST,
             23_000,
             "illegal state",
@@ -120,16 +120,16 @@ fn nodes(call: Call<'_>) -> Result<HandlerOutput> {
         Err(refusal) => return Ok(HandlerOutput::Ready(*refusal)),
     };
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
-        let (nodes, _) = all_and_this(&services).await?;
+    call.reply_async(async move {
+        let (nodes, _) = all_nodes_and_local_node(&services).await?;
         Ok(nodes.iter().filter(wanted).map(node_json).collect::<Vec<_>>())
     })
 }
 
 fn addresses(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
-        let (nodes, _) = all_and_this(&services).await?;
+    call.reply_async(async move {
+        let (nodes, _) = all_nodes_and_local_node(&services).await?;
         Ok(nodes.into_iter().map(|node| node.address).collect::<Vec<_>>())
     })
 }
@@ -164,7 +164,7 @@ fn state(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The server state for consoles. As in Nacos, the response does not have the usual envelope.
-fn state_of_console(call: Call<'_>) -> Result<HandlerOutput> {
+fn console_server_state(call: Call<'_>) -> Result<HandlerOutput> {
     let mut state = call.services.server_state();
     // Nacos 3.2 consoles expect this value.
     state.insert("ai_hub_enabled".to_owned(), "false".into());

@@ -6,7 +6,7 @@ use http::header::HeaderValue;
 use crate::api_code::quoted;
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, JSON, Reply, TEXT, coded};
+use crate::http::reply::{self, JSON, Reply, TEXT, with_result_code};
 use crate::http::routes::{Access, Call, Route, rows};
 use engine::error::{Error, Result};
 
@@ -20,8 +20,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v1/console/server/state"        Open     Nothing V1       server_state;
     Get "/v1/console/server/announcement" Open     Nothing V1Core   announcement;
     Get "/v3/console/server/announcement" Open     Nothing V3       announcement_v3;
-    Get "/v1/console/server/guide"        Open     Nothing V1Core   guide;
-    Get "/v3/console/server/guide"        Open     Nothing V3       guide;
+    Get "/v1/console/server/guide"        Open     Nothing V1Core   console_guide;
+    Get "/v3/console/server/guide"        Open     Nothing V3       console_guide;
     Get "/v1/raft/metrics"                Operator Nothing Plain    raft_metrics;
     Get "/openapi.json"                   Open     Nothing Plain    openapi;
     Get "/actuator/health"                Open     Nothing Plain    actuator_health;
@@ -38,11 +38,11 @@ pub(super) static ROWS: &[Route] = rows! {
 fn health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(match services.cluster.health() {
         Ok(()) => reply::text("success"),
-        Err(reason) => unhealthy(&reason),
+        Err(reason) => unhealthy_reply(&reason),
     }))
 }
 
-fn unhealthy(reason: &str) -> Reply {
+fn unhealthy_reply(reason: &str) -> Reply {
     reply::reply(
         StatusCode::SERVICE_UNAVAILABLE,
         Some(TEXT),
@@ -73,23 +73,25 @@ fn config_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
 
 /// `/actuator/health`: for probes that expect a Spring application.
 fn actuator_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(actuator(services.cluster.health().is_ok())))
+    Ok(HandlerOutput::Ready(actuator_reply(
+        services.cluster.health().is_ok(),
+    )))
 }
 
 fn actuator_liveness(_call: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(actuator(true)))
+    Ok(HandlerOutput::Ready(actuator_reply(true)))
 }
 
 fn actuator_readiness(call: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(actuator(is_ready(&call).is_ok())))
+    Ok(HandlerOutput::Ready(actuator_reply(is_ready(&call).is_ok())))
 }
 
-fn actuator(is_up: bool) -> Reply {
+fn actuator_reply(is_up: bool) -> Reply {
     let (status, text) = match is_up {
         true => (StatusCode::OK, "UP"),
         false => (StatusCode::SERVICE_UNAVAILABLE, "DOWN"),
     };
-    reply::json_with(status, JSON, &serde_json::json!({ "status": text }))
+    reply::json_with_status(status, JSON, &serde_json::json!({ "status": text }))
 }
 
 /// The response to a probe while the node is still starting for the given reason; `None` if the route is not a probe.
@@ -101,13 +103,13 @@ pub(in crate::http) fn probe_while_starting(route: &Route, reason: &str) -> Opti
         .next()
         .filter(|_| route.access == Access::Open)?;
     Some(match (last, route.dialect) {
-        ("liveness", Dialect::Plain) => actuator(true),
+        ("liveness", Dialect::Plain) => actuator_reply(true),
         ("liveness", Dialect::V1) => reply::text("OK"),
         ("liveness", dialect) => dialect.reply("ok"),
-        ("readiness" | "health", _) if route.path.starts_with("/actuator/") => actuator(false),
+        ("readiness" | "health", _) if route.path.starts_with("/actuator/") => actuator_reply(false),
         ("readiness", Dialect::V1) => reply::reply(failed, Some(TEXT), reason.to_owned()),
-        ("readiness", _) => coded(failed, 30_000, "server error", reason),
-        ("health", Dialect::Plain) => unhealthy(reason),
+        ("readiness", _) => with_result_code(failed, 30_000, "server error", reason),
+        ("health", Dialect::Plain) => unhealthy_reply(reason),
         ("health", _) => reply::text(format!("DOWN:{reason}")),
         _ => return None,
     })
@@ -115,11 +117,11 @@ pub(in crate::http) fn probe_while_starting(route: &Route, reason: &str) -> Opti
 
 /// `/openapi.json`: a description of every route, for tools that generate clients and forms.
 fn openapi(_call: Call<'_>) -> Result<HandlerOutput> {
-    const API: &str = include_str!("../../../docs/openapi.json");
+    const OPENAPI_JSON: &str = include_str!("../../../docs/openapi.json");
     Ok(HandlerOutput::Ready(reply::reply(
         StatusCode::OK,
         Some(JSON),
-        API,
+        OPENAPI_JSON,
     )))
 }
 
@@ -156,21 +158,27 @@ fn announcement_v3(call: Call<'_>) -> Result<HandlerOutput> {
         return announcement(call);
     };
     let message = format!("Unsupported language: {}", quoted(unknown));
-    Ok(HandlerOutput::Ready(coded(StatusCode::OK, 30_000, &message, ())))
+    Ok(HandlerOutput::Ready(with_result_code(
+        StatusCode::OK,
+        30_000,
+        &message,
+        (),
+    )))
 }
 
 /// The message that Nacos consoles show when they are disabled. It points to the console of this server.
-fn guide(call: Call<'_>) -> Result<HandlerOutput> {
+fn console_guide(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply("The web console is served at / on this server.")
 }
 
 /// `/metrics`, in the text format of Prometheus.
 fn metrics(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
-    const EXPOSITION: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+    const PROMETHEUS_CONTENT_TYPE: HeaderValue =
+        HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
     // Reads /proc, which may block.
     Ok(HandlerOutput::blocking(services, |services| {
         match services.metrics_page() {
-            Some(page) => Ok(reply::reply(StatusCode::OK, Some(EXPOSITION), page)),
+            Some(page) => Ok(reply::reply(StatusCode::OK, Some(PROMETHEUS_CONTENT_TYPE), page)),
             None => Err(Error::NotFound(
                 "metrics are disabled (RNACOS_ENABLE_METRICS=false)".to_owned(),
             )),

@@ -11,9 +11,9 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::{Configs, Name, NewConfig, NewGray};
+use crate::service::config::{Configs, NewConfig, NewGray, RawConfigName};
 use crate::service::release::Release;
-use domain::config::batch::Expected;
+use domain::config::batch::StepPrecondition;
 use domain::config::{VersionSelector, label_terms};
 use domain::model::{ConfigKey, Md5};
 use engine::error::{Error, Result};
@@ -55,8 +55,8 @@ pub(super) struct ChangeJson {
 }
 
 impl ChangeJson {
-    fn name<'a>(&'a self, namespace: Option<&'a str>) -> Name<'a> {
-        Name {
+    fn name<'a>(&'a self, namespace: Option<&'a str>) -> RawConfigName<'a> {
+        RawConfigName {
             namespace,
             group: self.group_name.as_deref(),
             data_id: self.data_id.as_deref(),
@@ -67,13 +67,13 @@ impl ChangeJson {
         self.name(namespace).key()
     }
 
-    fn expected(&self) -> Result<Expected> {
+    fn md5_precondition(&self) -> Result<StepPrecondition> {
         Ok(match self.md5.as_deref().map(str::trim) {
-            None => Expected::Anything,
-            Some("") => Expected::Nothing,
+            None => StepPrecondition::Anything,
+            Some("") => StepPrecondition::Nothing,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
-                Expected::Content(
+                StepPrecondition::Content(
                     md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?,
                 )
             }
@@ -86,36 +86,36 @@ impl ChangeJson {
         };
         let expression = self.gray_rule_exp.as_deref().unwrap_or_default();
         if self.content.is_some() && expression.trim().is_empty() {
-            return Err(Error::missing("grayRuleExp"));
+            return Err(Error::missing_parameter("grayRuleExp"));
         }
         let kind = self.gray_type.as_deref().unwrap_or_default();
         if self.content.is_some() && kind.is_empty() {
-            return Err(Error::missing("grayType"));
+            return Err(Error::missing_parameter("grayType"));
         }
         Ok(Some(NewGray {
             name,
             kind,
-            version: label_terms::version_of(expression),
+            version: label_terms::required_format_version(expression),
             expression,
             priority: self.gray_priority,
         }))
     }
 
     /// Adds the change to a release.
-    pub(super) fn add_to(
+    pub(super) fn add_to_release(
         &self,
         release: &mut Release,
         configs: &Configs,
         namespace: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (expected, gray) = (self.expected()?, self.gray()?);
+        let (expected, gray) = (self.md5_precondition()?, self.gray()?);
         let Some(content) = &self.content else {
-            if let Some(name) = self.unknown.keys().find(|name| is_meant_as_content(name)) {
+            if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
                 return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
             }
             let variant = gray.map(|gray| gray.name.to_owned());
-            let mut removal = configs.removal(self.key(namespace)?, &VersionSelector::Formal, caller);
+            let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);
             removal.variant = variant;
             release.remove(removal, expected);
             return Ok(());
@@ -135,13 +135,13 @@ impl ChangeJson {
             is_copy: true,
             ..NewConfig::default()
         };
-        release.publish(configs.prepare(new, caller)?, expected);
+        release.publish(configs.prepare_publish(new, caller)?, expected);
         Ok(())
     }
 }
 
 /// Whether an unknown field probably contains the new content. Ignoring it would delete the config.
-fn is_meant_as_content(name: &str) -> bool {
+fn is_misspelled_content_field(name: &str) -> bool {
     let name = name.to_lowercase();
     (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)
         || ["text", "value", "body"].contains(&&*name)
@@ -150,19 +150,21 @@ fn is_meant_as_content(name: &str) -> bool {
 /// `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason for all of them.
 fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
-    let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing("changes"))?)
+    let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
     let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
     let namespace = names::config(&call.params).namespace;
-    let message = call.params.any(&["message", "publishMessage", "changeMessage"]);
+    let message = call
+        .params
+        .first_present(&["message", "publishMessage", "changeMessage"]);
     message.unwrap_or_default().clone_into(&mut caller.routing.reason);
     let mut release = Release::default();
     for change in &changes {
-        change.add_to(&mut release, configs, namespace, &caller)?;
+        change.add_to_release(&mut release, configs, namespace, &caller)?;
     }
     let releases = Arc::clone(&configs.releases);
-    call.done_after(
-        async move { releases.make(&caller, release).await.map(drop) },
+    call.await_and_reply_success(
+        async move { releases.execute(&caller, release).await.map(drop) },
         true,
     )
 }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use domain::config::History;
+use domain::config::ConfigHistoryRow;
 use domain::model::Attributes;
 
 /// All attributes of a config. A client that copies a config sends them back unchanged.
@@ -46,7 +46,7 @@ impl<'a> From<&'a Attributes> for AttributesJson<'a> {
 }
 
 /// The attributes that a history row has.
-pub(super) fn of_row(row: &History) -> Value {
+pub(super) fn history_row_attributes(row: &ConfigHistoryRow) -> Value {
     let mut attributes = json!(AttributesJson::from(&*row.attributes));
     if let Some(attributes) = attributes.as_object_mut().filter(|_| !row.is_whole) {
         attributes.retain(|name, _| matches!(name.as_str(), "type" | "appName" | "encryptedDataKey"));
@@ -56,7 +56,7 @@ pub(super) fn of_row(row: &History) -> Value {
 
 /// `extInfo` of a history row: a JSON string with the non-blank attributes under their Nacos names, and the author's
 /// message.
-pub(in crate::http) fn ext_info(row: &History) -> String {
+pub(in crate::http) fn ext_info(row: &ConfigHistoryRow) -> String {
     let AttributesJson {
         r#type,
         app_name: _,

@@ -6,9 +6,9 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, coded};
+use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, with_result_code};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::namespace::quota::{Quota, QuotaChange, Scope};
+use crate::service::namespace::quota::{Quota, QuotaChange, QuotaScope};
 use domain::model::NamespaceId;
 use engine::error::Result;
 
@@ -21,26 +21,28 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Builds an API v1 response with a result code, which is also the HTTP status.
-fn coded_v1(code: u16, message: Option<&str>, data: Value) -> Reply {
+fn reply_with_code_v1(code: u16, message: Option<&str>, data: Value) -> Reply {
     let status = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let code = code.into();
-    reply::json_with(status, JSON_UTF8, &CodedJson { code, message, data })
+    reply::json_with_status(status, JSON_UTF8, &CodedJson { code, message, data })
 }
 
 /// The group or namespace in a request. If both are given, the group is used.
-fn scope(call: &Call<'_>) -> Option<Scope> {
+fn scope(call: &Call<'_>) -> Option<QuotaScope> {
     let given = |text: Option<&'_ str>| text.filter(|text| !text.trim().is_empty()).map(str::to_owned);
-    let namespace = || given(call.params.namespace()).map(|id| Scope::Namespace(NamespaceId::new(&id)));
-    given(call.params.group()).map(Scope::Group).or_else(namespace)
+    let namespace = || given(call.params.namespace()).map(|id| QuotaScope::Namespace(NamespaceId::new(&id)));
+    given(call.params.group())
+        .map(QuotaScope::Group)
+        .or_else(namespace)
 }
 
 /// A quota, with the field names for group and namespace of the API version.
-fn quota_json(scope: &Scope, quota: Quota, usage: usize, names: [&str; 2]) -> Value {
+fn quota_json(scope: &QuotaScope, quota: Quota, usage: usize, names: [&str; 2]) -> Value {
     let mut shown = serde_json::to_value(quota).unwrap_or_default();
     let [group, namespace] = names;
     let of = match scope {
-        Scope::Group(name) => (group, json!(name)),
-        Scope::Namespace(id) => (namespace, json!(id.as_public_str())),
+        QuotaScope::Group(name) => (group, json!(name)),
+        QuotaScope::Namespace(id) => (namespace, json!(id.as_public_str())),
     };
     let more = [
         ("id", json!("0")),
@@ -61,11 +63,15 @@ fn get_v1(call: Call<'_>) -> Result<HandlerOutput> {
             Some(_) => "tenant cannot be an empty string",
             None => "The parameter group and tenant cannot be empty at the same time",
         };
-        return Ok(HandlerOutput::Ready(coded_v1(400, Some(message), Value::Null)));
+        return Ok(HandlerOutput::Ready(reply_with_code_v1(
+            400,
+            Some(message),
+            Value::Null,
+        )));
     };
     Ok(HandlerOutput::blocking(call.services, move |services| {
         let (quota, usage) = services.configs.quotas.get(&scope)?;
-        Ok(coded_v1(
+        Ok(reply_with_code_v1(
             200,
             None,
             quota_json(&scope, quota, usage, ["group", "tenant"]),
@@ -75,7 +81,9 @@ fn get_v1(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn get_v3(call: Call<'_>) -> Result<HandlerOutput> {
     let Some(scope) = scope(&call) else {
-        return Ok(HandlerOutput::Ready(missing_v3(NO_SCOPE)));
+        return Ok(HandlerOutput::Ready(missing_parameter_reply_v3(
+            MISSING_SCOPE_MESSAGE,
+        )));
     };
     call.reply_blocking(move |services| {
         let (quota, usage) = services.configs.quotas.get(&scope)?;
@@ -83,12 +91,13 @@ fn get_v3(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-const NO_SCOPE: &str = "At least one of the parameters (groupName or namespaceId) must be provided";
-const NO_VALUE: &str =
+const MISSING_SCOPE_MESSAGE: &str =
+    "At least one of the parameters (groupName or namespaceId) must be provided";
+const MISSING_VALUE_MESSAGE: &str =
     "The parameters quota, maxSize, maxAggrCount, maxAggrSize cannot be empty at the same time";
 
-fn missing_v3(text: &str) -> Reply {
-    coded(StatusCode::BAD_REQUEST, 10_000, "parameter missing", text)
+fn missing_parameter_reply_v3(text: &str) -> Reply {
+    with_result_code(StatusCode::BAD_REQUEST, 10_000, "parameter missing", text)
 }
 
 fn quota_change(call: &Call<'_>) -> Result<QuotaChange> {
@@ -102,7 +111,13 @@ fn quota_change(call: &Call<'_>) -> Result<QuotaChange> {
 }
 
 fn set_v1(call: Call<'_>) -> Result<HandlerOutput> {
-    let refused = |message| Ok(HandlerOutput::Ready(coded_v1(400, Some(message), json!(false))));
+    let refused = |message| {
+        Ok(HandlerOutput::Ready(reply_with_code_v1(
+            400,
+            Some(message),
+            json!(false),
+        )))
+    };
     let wanted = quota_change(&call)?;
     if call
         .params
@@ -115,29 +130,33 @@ fn set_v1(call: Call<'_>) -> Result<HandlerOutput> {
         return refused("The parameter group and tenant cannot be empty at the same time");
     };
     if wanted == QuotaChange::default() {
-        return refused(NO_VALUE);
+        return refused(MISSING_VALUE_MESSAGE);
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         services.configs.quotas.set(&caller, &scope, wanted).await?;
         let (kind, name) = match &scope {
-            Scope::Group(name) => ("group", name.as_str()),
-            Scope::Namespace(id) => ("tenant", id.as_public_str()),
+            QuotaScope::Group(name) => ("group", name.as_str()),
+            QuotaScope::Namespace(id) => ("tenant", id.as_public_str()),
         };
         let text = format!("successfully updated the capacity information configuration of {kind} to {name}");
-        Ok(coded_v1(200, Some(&text), json!(true)))
+        Ok(reply_with_code_v1(200, Some(&text), json!(true)))
     }))
 }
 
 fn set_v3(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = quota_change(&call)?;
     let Some(scope) = scope(&call) else {
-        return Ok(HandlerOutput::Ready(missing_v3(NO_SCOPE)));
+        return Ok(HandlerOutput::Ready(missing_parameter_reply_v3(
+            MISSING_SCOPE_MESSAGE,
+        )));
     };
     if wanted == QuotaChange::default() {
-        return Ok(HandlerOutput::Ready(missing_v3(NO_VALUE)));
+        return Ok(HandlerOutput::Ready(missing_parameter_reply_v3(
+            MISSING_VALUE_MESSAGE,
+        )));
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let set = async move { services.configs.quotas.set(&caller, &scope, wanted).await };
-    call.done_after(set, true)
+    call.await_and_reply_success(set, true)
 }

@@ -17,17 +17,17 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v1/cs/metrics/current"       Checked Log V1Config of_node;
-    Get "/v3/admin/cs/metrics/ip"      Checked Log V3       of_node;
-    Get "/v1/cs/metrics/cluster"       Checked Log V1Config of_cluster;
-    Get "/v3/admin/cs/metrics/cluster" Checked Log V3       of_cluster;
+    Get "/v1/cs/metrics/current"       Checked Log V1Config node_client_metrics;
+    Get "/v3/admin/cs/metrics/ip"      Checked Log V3       node_client_metrics;
+    Get "/v1/cs/metrics/cluster"       Checked Log V1Config cluster_client_metrics;
+    Get "/v3/admin/cs/metrics/cluster" Checked Log V3       cluster_client_metrics;
 };
 
 /// Reports of the clients of this node.
-fn of_node(call: Call<'_>) -> Result<HandlerOutput> {
-    let (metered, dialect) = (allowed(&call)?, call.route.dialect);
+fn node_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
+    let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         Ok(reports_reply(
             dialect,
             services.clients.local_metrics(&metered).await,
@@ -36,10 +36,10 @@ fn of_node(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Reports of the clients of all nodes. In API v3, `complete` is true if all nodes have responded.
-fn of_cluster(call: Call<'_>) -> Result<HandlerOutput> {
-    let (metered, dialect) = (allowed(&call)?, call.route.dialect);
+fn cluster_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
+    let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let (mut reports, is_complete) = services.clients.metrics(metered).await;
         if dialect == Dialect::V3 {
             reports.insert("complete".to_owned(), is_complete.into());
@@ -59,7 +59,7 @@ fn reports_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
 /// Checks that the request names a config, because API v3 only reports about a single config.
 fn check_names(params: &Params<'_>) -> Result<()> {
     let name = names::config(params);
-    let ip = params.get("ip").ok_or(Error::missing("ip"))?;
+    let ip = params.get("ip").ok_or(Error::missing_parameter("ip"))?;
     domain::model::validate::ip(ip.trim()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     name.check_characters()?;
     for (text, name) in [(name.data_id, "dataId"), (name.group, "group")] {
@@ -72,15 +72,15 @@ fn check_names(params: &Params<'_>) -> Result<()> {
 
 /// Parses the request and checks that the caller may read the config. Without a config, clients report about all
 /// namespaces, which requires an administrator.
-fn allowed(call: &Call<'_>) -> Result<ClientMetricsRequest> {
+fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
     if call.route.dialect == Dialect::V3 {
         check_names(&call.params)?;
     }
-    let metered = metered(&call.params)?;
+    let metered = parse_metrics_request(&call.params)?;
     if metered.keys.is_empty() {
-        call.rights().require_administrator()?;
+        call.permissions().require_administrator()?;
     } else {
-        call.permit(
+        call.check_permission(
             &Resource::config(&names::config(&call.params).key()?),
             Action::Read,
         )?;
@@ -89,8 +89,12 @@ fn allowed(call: &Call<'_>) -> Result<ClientMetricsRequest> {
 }
 
 /// Parses the request. Without a config, clients only report about themselves.
-fn metered(params: &Params<'_>) -> Result<ClientMetricsRequest> {
-    let ip = params.get("ip").ok_or(Error::missing("ip"))?.trim().to_owned();
+fn parse_metrics_request(params: &Params<'_>) -> Result<ClientMetricsRequest> {
+    let ip = params
+        .get("ip")
+        .ok_or(Error::missing_parameter("ip"))?
+        .trim()
+        .to_owned();
     domain::model::validate::ip(&ip).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     let is_named = params.get("dataId").is_some_and(|name| !name.trim().is_empty());
     let keys = if is_named {
@@ -112,7 +116,7 @@ mod tests {
     use super::*;
 
     fn read(query: &str) -> Result<ClientMetricsRequest> {
-        metered(&Params::parse(query.as_bytes(), b"").expect("parameters"))
+        parse_metrics_request(&Params::parse(query.as_bytes(), b"").expect("parameters"))
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! by address (`beta`), tag (`tag`) or connection labels (`label`; `tagv2` in the format of Nacos 3.2).
 
 use super::publishing;
-use super::removal::remove_variant;
+use super::removal::remove_gray_version;
 use super::v3::{self, gray_version_json};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -27,7 +27,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     if let Some(name) = name {
         let Some(gray) = variants.by_name(name.trim()) else {
-            reserved_names::check_gray(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+            reserved_names::check_gray_name(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
             return Err(Error::NotFound("Config gray version not found".to_owned()));
         };
         return call.reply(gray_version_json(gray, Some(gray.attributes.kind)));
@@ -49,7 +49,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
         }
     }
     let key = call.config()?;
-    if let Some(gray) = publishing::variant(&call.params)? {
+    if let Some(gray) = publishing::requested_gray_version(&call.params)? {
         call.services.configs.check_addresses(&key, gray)?;
     }
     v3::publish(call)
@@ -70,5 +70,5 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
         },
         formal @ VersionSelector::Formal => formal,
     };
-    remove_variant(&call, variant)
+    remove_gray_version(&call, variant)
 }

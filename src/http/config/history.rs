@@ -9,24 +9,24 @@ use serde_json::json;
 use super::attributes::ext_info;
 use crate::http::dialect::Dialect;
 use crate::http::form::{self, NamespaceSpelling, Params};
-use crate::http::handler_output::{HandlerOutput, List};
+use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::pages::{PageJson, page};
-use crate::http::reply::{self, JSON_UTF8, Lazy, Reply};
+use crate::http::reply::{self, JSON_UTF8, LazyList, Reply};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::Name;
+use crate::service::config::RawConfigName;
 use domain::access::Kind;
-use domain::config::{ConfigId, Entry, History, HistoryId, Pattern, Query, VersionSelector};
-use domain::model::iso_time;
+use domain::config::{ConfigHistoryRow, ConfigId, Entry, HistoryId, Pattern, Query, VersionSelector};
+use domain::model::format_iso_time;
 use domain::model::{NamespaceId, PageRequest};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v1/cs/history"          ConfigRead Log V1Config list_or_one;
+    Get "/v1/cs/history"          ConfigRead Log V1Config list_or_get_row;
     Get "/v2/cs/history/list"     ConfigRead Log V2       list;
-    Get "/v2/cs/history"          ConfigRead Log V2       one;
-    Get "/v1/cs/history/previous" ConfigRead Log V1Config previous;
-    Get "/v2/cs/history/previous" ConfigRead Log V2       previous;
+    Get "/v2/cs/history"          ConfigRead Log V2       get_history_row;
+    Get "/v1/cs/history/previous" ConfigRead Log V1Config get_previous_row;
+    Get "/v2/cs/history/previous" ConfigRead Log V2       get_previous_row;
     Get "/v1/cs/history/configs"  ConfigList Log V1Config configs;
     Get "/v2/cs/history/configs"  ConfigList Log V2       configs;
 };
@@ -39,28 +39,30 @@ pub(super) const CREATED_MS: i64 = 1_273_017_600_000;
 pub(super) const PAGE_SIZE_MAX: usize = 500;
 
 /// GET `/v1/cs/history`: with `search=accurate` a page of rows, otherwise one row.
-fn list_or_one(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_or_get_row(call: Call<'_>) -> Result<HandlerOutput> {
     match call.params.get("search") {
         Some("accurate") => list(call),
-        _ => one(call),
+        _ => get_history_row(call),
     }
 }
 
 /// A page of the rows of a config, newest first, without contents.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
-    let page = page(&call.params, Some(DEFAULT_PAGE))?.at_most(PAGE_SIZE_MAX);
-    let spelling = call.params.spelling();
+    let page = page(&call.params, Some(DEFAULT_PAGE))?.limit_size(PAGE_SIZE_MAX);
+    let spelling = call.params.namespace_spelling();
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
-        Ok(PageJson::from(rows.map(|row| RowJson::of(&row, false, spelling))))
+        Ok(PageJson::from(
+            rows.map(|row| RowJson::new(&row, false, spelling)),
+        ))
     })
 }
 
 /// The row with the ID `nid`.
-fn one(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
-    let (dialect, spelling) = (call.route.dialect, call.params.spelling());
+fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, id) = (call.config()?, HistoryId(number_param(&call.params, "nid")?));
+    let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
             dialect,
@@ -70,22 +72,26 @@ fn one(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// GET `/previous`: the newest row of a config.
-fn previous(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
-    let (dialect, spelling) = (call.route.dialect, call.params.spelling());
+/// GET `/get_previous_row`: the newest row of a config.
+fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, id) = (call.config()?, ConfigId(number_param(&call.params, "id")?));
+    let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
             dialect,
             spelling,
-            services.configs.history.newest(&key, id)?,
+            services.configs.history.newest_row(&key, id)?,
         ))
     }))
 }
 
 /// A row with its content and MD5. If there is no row, the v1 response has no body.
-fn row_with_content_reply(dialect: Dialect, spelling: NamespaceSpelling, row: Option<History>) -> Reply {
-    let row = row.map(|row| RowJson::of(&row, true, spelling));
+fn row_with_content_reply(
+    dialect: Dialect,
+    spelling: NamespaceSpelling,
+    row: Option<ConfigHistoryRow>,
+) -> Reply {
+    let row = row.map(|row| RowJson::new(&row, true, spelling));
     match dialect {
         Dialect::V1Config if row.is_none() => reply::reply(StatusCode::OK, Some(JSON_UTF8), ""),
         Dialect::V1Config => dialect.reply(row),
@@ -93,45 +99,47 @@ fn row_with_content_reply(dialect: Dialect, spelling: NamespaceSpelling, row: Op
     }
 }
 
-pub(super) fn number(params: &Params<'_>, name: &'static str) -> Result<u64> {
+pub(super) fn number_param(params: &Params<'_>, name: &'static str) -> Result<u64> {
     let text = params.get(name).ok_or(Error::Missing { name, kind: "Long" })?;
     form::number(text, "java.lang.Long")
 }
 
 /// GET `/configs`: the configs of a namespace, without their contents.
 fn configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let spelling = call.params.spelling();
-    each_config(&call, move |entries, list| {
-        list.reply(Lazy(entries.iter().map(|entry| ConfigJson::of(entry, spelling))))
+    let spelling = call.params.namespace_spelling();
+    list_namespace_configs(&call, move |entries, list| {
+        list.reply(LazyList(
+            entries.iter().map(|entry| ConfigJson::new(entry, spelling)),
+        ))
     })
 }
 
 /// Lists the configs of a namespace. `write` writes them in the format of an API version.
-pub(super) fn each_config(
+pub(super) fn list_namespace_configs(
     call: &Call<'_>,
-    write: impl FnOnce(&[Arc<Entry>], &mut List) -> Result<()> + Send + 'static,
+    write: impl FnOnce(&[Arc<Entry>], &mut ListResponseWriter) -> Result<()> + Send + 'static,
 ) -> Result<HandlerOutput> {
     let name = match call.route.dialect {
         Dialect::V1Config => "tenant",
         _ => "namespaceId",
     };
-    let namespace = call.params.any(&["tenant", "namespaceId"]);
-    let namespace = namespace.ok_or(Error::missing(name))?;
-    Name {
+    let namespace = call.params.first_present(&["tenant", "namespaceId"]);
+    let namespace = namespace.ok_or(Error::missing_parameter(name))?;
+    RawConfigName {
         namespace: Some(namespace),
-        ..Name::default()
+        ..RawConfigName::default()
     }
     .check_characters()?;
     let query = Query {
         data_id: Pattern::Any,
         ..Query::all(NamespaceId::new(namespace))
     };
-    let visible = call.visible(Kind::Config, Some(&query.namespace))?;
+    let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
     let everything = PageRequest {
         number: 1,
         size: usize::MAX,
     };
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         write(&services.configs.search(&query, everything, &visible).items, list)
     })
 }
@@ -161,7 +169,7 @@ struct RowJson {
 
 impl RowJson {
     /// Converts a history row. As in Nacos, rows in lists have no content and no MD5.
-    fn of(row: &History, whole: bool, spelling: NamespaceSpelling) -> RowJson {
+    fn new(row: &ConfigHistoryRow, whole: bool, spelling: NamespaceSpelling) -> RowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let publish_type = if row.variant == VersionSelector::Formal {
             "formal"
@@ -183,8 +191,8 @@ impl RowJson {
             publish_type,
             gray_name: row.variant.gray_name().to_owned(),
             ext_info: ext_info(row),
-            created_time: iso_time(CREATED_MS),
-            last_modified_time: iso_time(row.at_ms),
+            created_time: format_iso_time(CREATED_MS),
+            last_modified_time: format_iso_time(row.at_ms),
             encrypted_data_key: whole.then(|| row.attributes.encrypted_data_key.to_string()),
         }
     }
@@ -192,7 +200,7 @@ impl RowJson {
 
 /// The operation type of a row, padded with spaces: the Java server stores it in a CHAR(10) column, and its console
 /// trims it.
-pub(super) fn operation(row: &History) -> String {
+pub(super) fn operation(row: &ConfigHistoryRow) -> String {
     format!("{:<10}", row.operation.as_str())
 }
 
@@ -213,7 +221,7 @@ struct ConfigJson<'a> {
 }
 
 impl<'a> ConfigJson<'a> {
-    fn of(entry: &'a Entry, spelling: NamespaceSpelling) -> ConfigJson<'a> {
+    fn new(entry: &'a Entry, spelling: NamespaceSpelling) -> ConfigJson<'a> {
         ConfigJson {
             id: "0",
             data_id: entry.key.data_id(),

@@ -3,26 +3,26 @@
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use super::attributes::{ext_info, of_row};
-use super::history::{self, number};
-use super::v3::rule;
+use super::attributes::{ext_info, history_row_attributes};
+use super::history::{self, number_param};
+use super::v3::gray_rule_json;
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{page_of, page_v3};
-use crate::http::reply::{Lazy, Reply, coded, or_null};
+use crate::http::pages::{page_v3, to_page_json};
+use crate::http::reply::{LazyList, Reply, empty_to_null, with_result_code};
 use crate::http::routes::{Call, Route, rows};
-use domain::config::{ConfigId, History, HistoryId, VersionSelector};
+use domain::config::{ConfigHistoryRow, ConfigId, HistoryId, VersionSelector};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/admin/cs/history"            ConfigRead Log V3 one;
+    Get "/v3/admin/cs/history"            ConfigRead Log V3 get_history_row;
     Get "/v3/admin/cs/history/list"       ConfigRead Log V3 list;
-    Get "/v3/admin/cs/history/previous"   ConfigRead Log V3 previous;
+    Get "/v3/admin/cs/history/previous"   ConfigRead Log V3 get_previous_row;
     Get "/v3/admin/cs/history/configs"    ConfigList Log V3 configs;
-    Get "/v3/console/cs/history"          ConfigRead Log V3 one;
+    Get "/v3/console/cs/history"          ConfigRead Log V3 get_history_row;
     Get "/v3/console/cs/history/list"     ConfigRead Log V3 list;
-    Get "/v3/console/cs/history/previous" ConfigRead Log V3 previous;
+    Get "/v3/console/cs/history/previous" ConfigRead Log V3 get_previous_row;
     Get "/v3/console/cs/history/configs"  ConfigList Log V3 configs;
 };
 
@@ -35,57 +35,57 @@ const ROW_ID_STEP: u64 = 1 << 12;
 /// rule.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
-    let page = page_v3(&call.params)?.at_most(history::PAGE_SIZE_MAX);
+    let page = page_v3(&call.params)?.limit_size(history::PAGE_SIZE_MAX);
     let with_md5 = call.params.flag("withMd5")?.unwrap_or(false);
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
-        let listed = |row: &History| {
-            let mut shown = basic(row);
+        let listed = |row: &ConfigHistoryRow| {
+            let mut shown = history_summary_json(row);
             if let Some(shown) = shown.as_object_mut().filter(|_| with_md5) {
                 shown.insert("md5".to_owned(), json!(row.md5.hex().as_str()));
                 if let VersionSelector::Gray { name, rule: selected } = &row.variant {
                     shown.insert("grayName".to_owned(), json!(name));
-                    shown.insert("grayRule".to_owned(), rule(selected).into());
+                    shown.insert("grayRule".to_owned(), gray_rule_json(selected).into());
                 }
             }
             shown
         };
         let shown = rows.items.iter().map(listed).collect();
-        Ok(page_of::<Value>(page, rows.total, shown))
+        Ok(to_page_json::<Value>(page, rows.total, shown))
     })
 }
 
 /// GET: the row with the ID `nid`.
-fn one(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
+fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, id) = (call.config()?, HistoryId(number_param(&call.params, "nid")?));
     Ok(HandlerOutput::blocking(
         call.services,
         move |services| match services.configs.history.row(&key, id)? {
             Some(row) => Ok(row_with_content_reply(&row)),
-            None => missing(id.0.is_multiple_of(ROW_ID_STEP)),
+            None => missing_row_reply(id.0.is_multiple_of(ROW_ID_STEP)),
         },
     ))
 }
 
-/// GET `/previous`: the newest row of the config with this ID. Tools also send the ID of a history row, in which case
+/// GET `/get_previous_row`: the newest row of the config with this ID. Tools also send the ID of a history row, in which case
 /// the preceding row is returned.
-fn previous(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
+fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, id) = (call.config()?, ConfigId(number_param(&call.params, "id")?));
     Ok(HandlerOutput::blocking(call.services, move |services| {
-        let newest = match services.configs.history.newest(&key, id)? {
-            None => services.configs.history.before(&key, HistoryId(id.0))?,
+        let newest = match services.configs.history.newest_row(&key, id)? {
+            None => services.configs.history.previous_row(&key, HistoryId(id.0))?,
             newest => newest,
         };
         match newest {
             Some(row) => Ok(row_with_content_reply(&row)),
-            None => missing(!services.configs.keys_by_id(&[id]).is_empty()),
+            None => missing_row_reply(!services.configs.keys_by_id(&[id]).is_empty()),
         }
     }))
 }
 
 /// GET `/configs`: the configs of a namespace.
 fn configs(call: Call<'_>) -> Result<HandlerOutput> {
-    history::each_config(&call, |entries, list| {
+    history::list_namespace_configs(&call, |entries, list| {
         let shown = entries.iter().map(|entry| {
             json!({
                 "id": "0",
@@ -99,21 +99,26 @@ fn configs(call: Call<'_>) -> Result<HandlerOutput> {
                 "modifyTime": entry.modified_ms,
             })
         });
-        list.reply(Lazy(shown))
+        list.reply(LazyList(shown))
     })
 }
 
 /// The Nacos responses for a row that does not exist, and for one that may belong to another config.
-fn missing(is_elsewhere: bool) -> Result<Reply> {
+fn missing_row_reply(is_elsewhere: bool) -> Result<Reply> {
     if !is_elsewhere {
         return Err(Error::Invalid("Source must not be null".to_owned()));
     }
     let text = "Please check dataId, group or namespaceId.";
-    Ok(coded(StatusCode::FORBIDDEN, 10_001, "access denied", text))
+    Ok(with_result_code(
+        StatusCode::FORBIDDEN,
+        10_001,
+        "access denied",
+        text,
+    ))
 }
 
-fn row_with_content_reply(row: &History) -> Reply {
-    let mut shown = basic(row);
+fn row_with_content_reply(row: &ConfigHistoryRow) -> Reply {
+    let mut shown = history_summary_json(row);
     if let Some(shown) = shown.as_object_mut() {
         let more = [
             ("md5", json!(row.md5.hex().as_str())),
@@ -122,17 +127,17 @@ fn row_with_content_reply(row: &History) -> Reply {
             ("grayName", json!(row.variant.gray_name())),
             ("extInfo", json!(ext_info(row))),
             ("schema", json!(row.attributes.schema)),
-            ("attributes", of_row(row)),
+            ("attributes", history_row_attributes(row)),
         ];
         if let VersionSelector::Gray { rule: selected, .. } = &row.variant {
-            shown.insert("grayRule".to_owned(), rule(selected).into());
+            shown.insert("grayRule".to_owned(), gray_rule_json(selected).into());
         }
         shown.extend(more.map(|(name, value)| (name.to_owned(), value)));
     }
     Dialect::V3.reply(shown)
 }
 
-fn basic(row: &History) -> Value {
+fn history_summary_json(row: &ConfigHistoryRow) -> Value {
     let is_formal = row.variant == VersionSelector::Formal;
     let mut shown = json!({
         "id": row.id.0.to_string(),
@@ -144,8 +149,8 @@ fn basic(row: &History) -> Value {
         "appName": &*row.attributes.app_name,
         "createTime": history::CREATED_MS,
         "modifyTime": row.at_ms,
-        "srcIp": or_null(&row.ip),
-        "srcUser": or_null(&row.user),
+        "srcIp": empty_to_null(&row.ip),
+        "srcUser": empty_to_null(&row.user),
         "opType": history::operation(row),
         "publishType": if is_formal { "formal" } else { "gray" },
     });

@@ -16,8 +16,8 @@ use crate::http::names;
 use crate::http::reply::{self, JSON_UTF8, Reply, no_cache};
 use crate::http::request::Request;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::Name;
-use crate::service::config::listen::{LISTENED_MAX, ListenRequest, ListenedConfig};
+use crate::service::config::RawConfigName;
+use crate::service::config::listen::{LISTENED_CONFIGS_MAX, ListenRequest, ListenedConfig};
 use domain::access::{Action, Resource};
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
@@ -26,14 +26,14 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Post "/v1/cs/configs/listener"             Checked    Log V1Config poll;
-    Get  "/v1/cs/configs/listener"             ConfigRead Log V1Config of_config;
-    Get  "/v3/admin/cs/config/listener"        ConfigRead Log V3       of_config;
-    Get  "/v3/console/cs/config/listener"      ConfigRead Log V3       of_config;
-    Get  "/v1/cs/listener"                     Checked    Log V1Config of_address;
-    Get  "/v3/admin/cs/listener"               Checked    Log V3       of_address;
-    Get  "/v3/console/cs/config/listener/ip"   Checked    Log V3       of_address;
+    Get  "/v1/cs/configs/listener"             ConfigRead Log V1Config listeners_of_config;
+    Get  "/v3/admin/cs/config/listener"        ConfigRead Log V3       listeners_of_config;
+    Get  "/v3/console/cs/config/listener"      ConfigRead Log V3       listeners_of_config;
+    Get  "/v1/cs/listener"                     Checked    Log V1Config configs_of_listener;
+    Get  "/v3/admin/cs/listener"               Checked    Log V3       configs_of_listener;
+    Get  "/v3/console/cs/config/listener/ip"   Checked    Log V3       configs_of_listener;
     Get  "/v1/cs/communication/configWatchers" ConfigRead Log V1Config watchers;
-    Get  "/v1/cs/communication/watcherConfigs" Checked    Log V1Config watched;
+    Get  "/v1/cs/communication/watcherConfigs" Checked    Log V1Config watched_configs;
 };
 
 /// Separates the fields of an entry.
@@ -42,7 +42,7 @@ const FIELD_END: char = '\u{2}';
 const ENTRY_END: char = '\u{1}';
 
 /// How long before the client's timeout the response is sent, in milliseconds.
-const EARLY_MS: u64 = 500;
+const RESPONSE_MARGIN_MS: u64 = 500;
 /// Minimum time that a poll is held, regardless of its timeout, in milliseconds.
 const HOLD_MS_MIN: u64 = 10_000;
 /// Maximum time that a poll is held, in milliseconds. SDKs request 30 s.
@@ -50,20 +50,20 @@ const HOLD_MS_MAX: u64 = 120_000;
 
 /// Maximum length of a result that is also sent as headers, for short polls of very old clients.
 const HEADER_RESULT_MAX: usize = 4 << 10;
-const PROBE: HeaderName = HeaderName::from_static("probe-modify-response");
-const PROBE_NEW: HeaderName = HeaderName::from_static("probe-modify-response-new");
+const PROBE_RESPONSE_HEADER: HeaderName = HeaderName::from_static("probe-modify-response");
+const PROBE_RESPONSE_NEW_HEADER: HeaderName = HeaderName::from_static("probe-modify-response-new");
 
 /// POST: returns the configs that differ from what the client has, or waits until one does.
 fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
-    let (rights, request) = (call.rights(), call.request);
+    let (rights, request) = (call.permissions(), call.request);
     let text = call.params.take("Listening-Configs").unwrap_or_default();
     if text.trim().is_empty() {
-        return Err(invalid_probe());
+        return Err(invalid_listen_request_error());
     }
     // The value is already decoded, but the Java server decodes it a second time. For valid names this makes no
     // difference.
-    let text = form::decode(text.as_bytes()).map_err(|_| invalid_probe())?;
-    let Some(entries) = entries(&text)? else {
+    let text = form::decode(text.as_bytes()).map_err(|_| invalid_listen_request_error())?;
+    let Some(entries) = parse_listen_entries(&text)? else {
         // The Java server returns this error from a servlet filter; the format is the same here.
         let path = request.uri.path();
         let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -75,11 +75,11 @@ fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         )));
     };
     let listened = entries.iter().map(|entry| Resource::config(&entry.key));
-    rights.permit_some(listened, Action::Read)?;
+    rights.check_any_permitted(listened, Action::Read)?;
     let timeout = request.header("long-pulling-timeout");
     let is_short = timeout.is_none();
     let hold = match timeout {
-        Some(timeout) if !no_hangup(request) => Some(hold(timeout)?),
+        Some(timeout) if !has_no_hangup_header(request) => Some(poll_hold_duration(timeout)?),
         _ => None,
     };
     let listen = ListenRequest {
@@ -88,29 +88,33 @@ fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         tag: request.header("vipserver-tag").map(str::to_owned),
     };
     let services = Arc::clone(call.services);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         // Rechecked for each change: the client may have gained or lost permissions in the meantime.
-        let may_read = |key: &ConfigKey| rights.permit(&Resource::config(key), Action::Read).is_ok();
+        let may_read = |key: &ConfigKey| {
+            rights
+                .check_permission(&Resource::config(key), Action::Read)
+                .is_ok()
+        };
         let changed = tokio::select! {
             biased;
             changed = services.configs.poll(listen, hold, &may_read) => changed?,
-            lagging = services.cluster.readiness.until_lagging() => return Err(lagging),
+            lagging = services.cluster.readiness.wait_until_lagging() => return Err(lagging),
         };
-        Ok(result(&changed, is_short))
+        Ok(poll_reply(&changed, is_short))
     }))
 }
 
-fn invalid_probe() -> Error {
+fn invalid_listen_request_error() -> Error {
     Error::Invalid("invalid probeModify".to_owned())
 }
 
 /// Parses `dataId FIELD_END group FIELD_END md5 [FIELD_END tenant] ENTRY_END …`; `None` if an entry has another format. The last entry need
 /// not end with `ENTRY_END`.
-fn entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
+fn parse_listen_entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
     let mut entries = Vec::new();
     for line in text.split(ENTRY_END).filter(|line| !line.is_empty()) {
-        if entries.len() == LISTENED_MAX {
-            return Err(invalid_probe());
+        if entries.len() == LISTENED_CONFIGS_MAX {
+            return Err(invalid_listen_request_error());
         }
         let mut fields = line.split(FIELD_END);
         let (Some(data_id), Some(group), Some(md5), namespace, None) = (
@@ -122,7 +126,7 @@ fn entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
         ) else {
             return Ok(None);
         };
-        let name = Name {
+        let name = RawConfigName {
             namespace,
             group: Some(group),
             data_id: Some(data_id),
@@ -134,26 +138,26 @@ fn entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
     Ok(if entries.is_empty() { None } else { Some(entries) })
 }
 
-fn no_hangup(request: &Request) -> bool {
+fn has_no_hangup_header(request: &Request) -> bool {
     let header = request.header("long-pulling-timeout-no-hangup");
     header.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
 }
 
 /// How long a poll with this timeout is held: 29.5 s for the usual 30 s.
-fn hold(timeout_ms: &str) -> Result<Duration> {
+fn poll_hold_duration(timeout_ms: &str) -> Result<Duration> {
     let timeout_ms: i64 = timeout_ms
         .trim()
         .parse()
         .map_err(|_| Error::Invalid(format!("For input string: \"{timeout_ms}\"")))?;
     let timeout_ms = u64::try_from(timeout_ms).unwrap_or(0);
     let hold_ms = timeout_ms
-        .saturating_sub(EARLY_MS)
+        .saturating_sub(RESPONSE_MARGIN_MS)
         .clamp(HOLD_MS_MIN, HOLD_MS_MAX);
     Ok(Duration::from_millis(hold_ms))
 }
 
 /// The changed configs in the client's spelling. An empty response has no cache headers, as recorded from Nacos.
-fn result(changed: &[ListenedConfig], is_short: bool) -> Reply {
+fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     if changed.is_empty() {
         return reply::reply(StatusCode::OK, Some(JSON_UTF8), "");
     }
@@ -187,7 +191,10 @@ fn probe_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, Stri
     let names = changed
         .iter()
         .map(|entry| format!("{}:{};", entry.key.data_id(), entry.key.group()));
-    [(PROBE, names.collect()), (PROBE_NEW, result.to_owned())]
+    [
+        (PROBE_RESPONSE_HEADER, names.collect()),
+        (PROBE_RESPONSE_NEW_HEADER, result.to_owned()),
+    ]
 }
 
 /// Encodes like `java.net.URLEncoder`.
@@ -229,12 +236,12 @@ fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String,
 }
 
 /// Addresses that listen to a config, with the MD5s that they have. Covers all nodes unless `aggregation=false`.
-fn of_config(call: Call<'_>) -> Result<HandlerOutput> {
+fn listeners_of_config(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect) = (call.config()?, call.route.dialect);
     let (services, here) = (Arc::clone(call.services), is_local_only(&call.params));
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let found = match here {
-            true => services.configs.listeners.listeners_of(&key),
+            true => services.configs.listeners.local_listeners(&key),
             false => services.configs.listeners.cluster_listeners(&key).await,
         };
         Ok(listeners_reply(dialect, "config", addresses(found)))
@@ -243,7 +250,7 @@ fn of_config(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/v1/cs/communication/configWatchers`: addresses that listen to a config on this node only.
 fn watchers(call: Call<'_>) -> Result<HandlerOutput> {
-    let found = call.services.configs.listeners.listeners_of(&call.config()?);
+    let found = call.services.configs.listeners.local_listeners(&call.config()?);
     call.reply(ListenersJson {
         collect_status: None,
         listeners: addresses(found),
@@ -253,7 +260,7 @@ fn watchers(call: Call<'_>) -> Result<HandlerOutput> {
 fn addresses(found: BTreeMap<String, ClientConfigVersion>) -> BTreeMap<String, String> {
     found
         .into_iter()
-        .map(|(ip, seen)| (ip, seen.md5_text()))
+        .map(|(ip, seen)| (ip, seen.md5_string()))
         .collect()
 }
 
@@ -263,35 +270,41 @@ fn is_local_only(params: &Params<'_>) -> bool {
 
 /// Configs that an address listens to, on all nodes unless `aggregation=false`. Without a namespace, only the default one
 /// is included, unless `all=true`.
-fn of_address(call: Call<'_>) -> Result<HandlerOutput> {
-    let (rights, params, dialect) = (call.rights(), &call.params, call.route.dialect);
+fn configs_of_listener(call: Call<'_>) -> Result<HandlerOutput> {
+    let (rights, params, dialect) = (call.permissions(), &call.params, call.route.dialect);
     let namespace = NamespaceId::from(params.namespace());
     let all = namespace.is_default() && params.get("all") == Some("true");
     let ip = address(params)?.to_owned();
     let (services, here) = (Arc::clone(call.services), is_local_only(params));
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let found = match here {
-            true => services.configs.listeners.listened_from(&ip),
+            true => services.configs.listeners.local_listened_configs(&ip),
             false => services.configs.listeners.cluster_listened_configs(&ip).await,
         };
         let found = found
             .into_iter()
             .filter(|(key, _)| all || key.namespace() == namespace.as_str())
-            .filter(|(key, _)| rights.permit(&Resource::config(key), Action::Read).is_ok());
+            .filter(|(key, _)| {
+                rights
+                    .check_permission(&Resource::config(key), Action::Read)
+                    .is_ok()
+            });
         Ok(listeners_reply(dialect, "ip", group_keys(found)))
     }))
 }
 
 /// GET `/v1/cs/communication/watcherConfigs`: configs that an address listens to on this node.
-fn watched(call: Call<'_>) -> Result<HandlerOutput> {
-    let rights = call.rights();
+fn watched_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let rights = call.permissions();
     let found = call
         .services
         .configs
         .listeners
-        .listened_from(address(&call.params)?);
+        .local_listened_configs(address(&call.params)?);
     let may_read = |(key, _): &(ConfigKey, ClientConfigVersion)| {
-        rights.permit(&Resource::config(key), Action::Read).is_ok()
+        rights
+            .check_permission(&Resource::config(key), Action::Read)
+            .is_ok()
     };
     call.reply(ListenersJson {
         collect_status: None,
@@ -301,7 +314,7 @@ fn watched(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn address<'a>(params: &'a Params<'_>) -> Result<&'a str> {
     names::config(params).check_characters()?;
-    params.get("ip").ok_or(Error::missing("ip"))
+    params.get("ip").ok_or(Error::missing_parameter("ip"))
 }
 
 /// Maps configs to their MD5s, keyed by the Nacos group key `dataId+group[+tenant]`.
@@ -313,7 +326,7 @@ fn group_keys(found: impl Iterator<Item = (ConfigKey, ClientConfigVersion)>) -> 
                 text.push('+');
                 text.push_str(key.namespace());
             }
-            (text, seen.md5_text())
+            (text, seen.md5_string())
         })
         .collect()
 }
@@ -326,7 +339,9 @@ mod tests {
     const MD5: &str = "0123456789abcdef0123456789abcdef";
 
     fn read(text: &str) -> Vec<ListenedConfig> {
-        entries(text).expect("valid names").expect("the form")
+        parse_listen_entries(text)
+            .expect("valid names")
+            .expect("the form")
     }
 
     #[test]
@@ -364,10 +379,10 @@ mod tests {
             "a\u{2}g\u{2}m\u{2}t\u{2}x",
             "a\u{2}g\u{2}m\u{1}b\u{1}",
         ] {
-            assert_eq!(entries(other), Ok(None), "{other:?}");
+            assert_eq!(parse_listen_entries(other), Ok(None), "{other:?}");
         }
         for blank in ["\u{2}g\u{2}m", "a\u{2}\u{2}m", " \u{2}g\u{2}m"] {
-            assert!(entries(blank).is_err(), "{blank:?}");
+            assert!(parse_listen_entries(blank).is_err(), "{blank:?}");
         }
         for illegal in [
             "a b\u{2}g\u{2}m",
@@ -375,18 +390,21 @@ mod tests {
             "a\u{2}g\u{2}m\u{2}t t",
             "名\u{2}g\u{2}m",
         ] {
-            assert!(matches!(entries(illegal), Err(Error::Illegal(_))), "{illegal:?}");
+            assert!(
+                matches!(parse_listen_entries(illegal), Err(Error::Illegal(_))),
+                "{illegal:?}"
+            );
         }
         let long = format!("{}\u{2}g\u{2}m", "a".repeat(100_000));
-        assert!(matches!(entries(&long), Err(Error::Illegal(_))));
+        assert!(matches!(parse_listen_entries(&long), Err(Error::Illegal(_))));
     }
 
     #[test]
     fn entries_are_limited_to_ten_thousand() {
-        let mut text = "a\u{2}g\u{2}\u{1}".repeat(LISTENED_MAX);
-        assert_eq!(read(&text).len(), LISTENED_MAX);
+        let mut text = "a\u{2}g\u{2}\u{1}".repeat(LISTENED_CONFIGS_MAX);
+        assert_eq!(read(&text).len(), LISTENED_CONFIGS_MAX);
         text.push_str("a\u{2}g\u{2}\u{1}");
-        assert_eq!(entries(&text), Err(invalid_probe()));
+        assert_eq!(parse_listen_entries(&text), Err(invalid_listen_request_error()));
     }
 
     /// Any mix of separators and strings is parsed or rejected without a panic, and the order of entries is preserved.
@@ -402,7 +420,7 @@ mod tests {
                     .wrapping_add(1_442_695_040_888_963_407);
                 text.push_str(pieces[(random >> 33) as usize % pieces.len()]);
             }
-            if let Ok(Some(read)) = entries(&text) {
+            if let Ok(Some(read)) = parse_listen_entries(&text) {
                 assert!(
                     read.iter().all(|entry| entry.key.is_storable()),
                     "seed {seed}: {text:?}"
@@ -417,13 +435,13 @@ mod tests {
 
     #[test]
     fn poll_returns_half_second_before_client_timeout() {
-        let ms = |text: &str| hold(text).map(|hold| hold.as_millis());
+        let ms = |text: &str| poll_hold_duration(text).map(|hold| hold.as_millis());
         assert_eq!(ms("30000"), Ok(29_500));
         assert_eq!(ms(" 10000 "), Ok(10_000));
         assert_eq!(ms("-1"), Ok(10_000));
         assert_eq!(ms("9223372036854775807"), Ok(120_000));
         assert_eq!(
-            hold("soon"),
+            poll_hold_duration("soon"),
             Err(Error::Invalid("For input string: \"soon\"".to_owned()))
         );
     }
@@ -431,10 +449,13 @@ mod tests {
     #[test]
     fn responses_echo_client_spelling() {
         let text = format!("a:b\u{2}g\u{2}{MD5}\u{1}a\u{2}g\u{2}\u{2}\u{1}a\u{2}g\u{2}\u{2}PUBLIC\u{1}");
-        let reply = result(&read(&text), true);
-        assert_eq!(reply.headers().get(PROBE).unwrap(), "a:b:g;a:g;a:g;");
+        let reply = poll_reply(&read(&text), true);
+        assert_eq!(
+            reply.headers().get(PROBE_RESPONSE_HEADER).unwrap(),
+            "a:b:g;a:g;a:g;"
+        );
         let new = "a%3Ab%02g%01a%02g%01a%02g%02PUBLIC%01";
-        assert_eq!(reply.headers().get(PROBE_NEW).unwrap(), new);
+        assert_eq!(reply.headers().get(PROBE_RESPONSE_NEW_HEADER).unwrap(), new);
         let mut encoded = String::new();
         encode("a.b-c_d* é", &mut encoded);
         assert_eq!(encoded, "a.b-c_d*+%C3%A9");

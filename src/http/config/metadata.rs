@@ -9,11 +9,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Put "/v3/admin/cs/config/metadata" ConfigWrite Leader V3 describe;
+    Put "/v3/admin/cs/config/metadata" ConfigWrite Leader V3 update_config_metadata;
 };
 
 /// Changes `desc` and `configTags`. A missing parameter keeps the stored value.
-fn describe(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_config_metadata(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, caller) = (call.config()?, call.immediate_caller()?);
     let description = call.params.get("desc").map(str::to_owned);
     let tags = call.params.list(&["configTags", "config_tags"]);
@@ -25,11 +25,13 @@ fn describe(call: Call<'_>) -> Result<HandlerOutput> {
         let known = known.map_err(|error| Error::Internal(error.to_string()))??;
         let known = known
             .ok_or_else(|| Error::NotFound("Config not exist, please publish Config first.".to_owned()))?;
-        let changed =
-            services
-                .configs
-                .with_description(&known, description.as_deref(), tags.as_deref(), &caller)?;
+        let changed = services.configs.prepare_metadata_update(
+            &known,
+            description.as_deref(),
+            tags.as_deref(),
+            &caller,
+        )?;
         services.configs.publish(changed, &caller).await.map(drop)
     };
-    call.done_after(changed, true)
+    call.await_and_reply_success(changed, true)
 }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::releases::{NamespacedChangeJson, steps};
+use super::releases::{NamespacedChangeJson, build_release};
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::base::routing::{ProposalOptions, Revision};
+use crate::service::base::routing::{ProposalOptions, ProposalRevision};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
@@ -18,7 +18,7 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
     Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save;
-    Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 decide;
+    Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 apply_proposal_action;
     Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 proposal_contents;
     Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 rules;
     Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_rules;
@@ -61,18 +61,18 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.get("id").filter(|text| !text.is_empty());
     let id = id.map(|text| form::number(text, "long")).transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move { services.proposals.list(&caller, id).await })
+    call.reply_async(async move { services.proposals.list(&caller, id).await })
 }
 
 /// The contents of a proposal, together with the currently published contents.
 fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
     let id = form::number(call.params.required("id")?, "long")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move { services.proposals.texts(&caller, id).await })
+    call.reply_async(async move { services.proposals.proposed_contents(&caller, id).await })
 }
 
 /// The scheduled publish time of a proposal. The service decides whether permissions are checked at that time.
-fn time(at_ms: i64) -> ScheduledTime {
+fn scheduled_time(at_ms: i64) -> ScheduledTime {
     ScheduledTime {
         at_ms,
         ..ScheduledTime::default()
@@ -99,7 +99,7 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
                 "the approval rules in a proposal cannot be edited: open a new proposal".to_owned(),
             ));
         }
-        let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(time));
+        let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(scheduled_time));
         let edit = Edit::Open {
             reason,
             rules,
@@ -107,9 +107,9 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
             subject: None,
         }
         .into();
-        return call.reply_later(async move {
+        return call.reply_async(async move {
             if caller.routing.is_dry_run {
-                let warnings = services.proposals.check(&caller, edit).await?;
+                let warnings = services.proposals.dry_run_edit(&caller, edit).await?;
                 return Ok(SavedProposalJson { id: None, warnings });
             }
             let id = services.proposals.edit(&caller, edit).await?;
@@ -123,11 +123,11 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
     caller.routing.reason = body.reason;
     caller.routing.proposal = Some(ProposalOptions {
         at_ms: body.at_ms,
-        replaces: body.id.map(|id| Revision { id, revision }),
+        replaces: body.id.map(|id| ProposalRevision { id, revision }),
     });
-    let release = steps(&call, &body.changes, &caller)?;
-    call.reply_later(async move {
-        let released = services.configs.releases.make(&caller, release).await?;
+    let release = build_release(&call, &body.changes, &caller)?;
+    call.reply_async(async move {
+        let released = services.configs.releases.execute(&caller, release).await?;
         Ok(SavedProposalJson {
             id: released.proposal,
             warnings: released.warnings,
@@ -137,19 +137,19 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Applies an `action` to a proposal: `approve`, `reject`, `withdraw`, `comment`, `schedule` or `publish`. The other
 /// parameters are `id`, `revision` and, for some actions, `text` or `atMs`.
-fn decide(call: Call<'_>) -> Result<HandlerOutput> {
-    apply_proposal_edit(&call, decision(&call)?)
+fn apply_proposal_action(call: Call<'_>) -> Result<HandlerOutput> {
+    apply_proposal_edit(&call, parse_proposal_action(&call)?)
 }
 
 fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.proposals.edit(&caller, edit.into()).await.map(drop) },
         true,
     )
 }
 
-fn decision(call: &Call<'_>) -> Result<Edit> {
+fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     let params = &call.params;
     let (id, action) = (
         form::number(params.required("id")?, "long")?,
@@ -169,7 +169,7 @@ fn decision(call: &Call<'_>) -> Result<Edit> {
             id,
             revision: revision()?,
             time: match params.get("atMs").filter(|text| !text.is_empty()) {
-                Some(text) => Some(time(form::number(text, "long")?)),
+                Some(text) => Some(scheduled_time(form::number(text, "long")?)),
                 None => None,
             },
         },
@@ -203,7 +203,7 @@ fn rules(call: Call<'_>) -> Result<HandlerOutput> {
         .map(|_| requested_rules(&call))
         .transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move { services.proposals.rules(&caller, namespace, wanted).await })
+    call.reply_async(async move { services.proposals.rules(&caller, namespace, wanted).await })
 }
 
 /// Sets `rules`, a JSON list such as `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an

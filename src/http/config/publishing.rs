@@ -29,7 +29,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         name: names::config(params),
         content,
         tag: params.get("tag"),
-        gray: variant(params)?,
+        gray: requested_gray_version(params)?,
         beta_ips: beta_ips.as_deref(),
         cas_md5: cas_md5.as_deref(),
         app_name: params.get("appName"),
@@ -40,31 +40,31 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         kind: params.get("type"),
         schema: params.get("schema"),
         encrypted_data_key: params.get("encryptedDataKey"),
-        source_user: params.any(&["src_user", "srcUser"]),
-        message: params.any(&["message", "publishMessage", "changeMessage"]),
+        source_user: params.first_present(&["src_user", "srcUser"]),
+        message: params.first_present(&["message", "publishMessage", "changeMessage"]),
         is_copy: params.get("copy") == Some("true"),
     };
-    let publication = call.services.configs.prepare(new, &caller)?;
+    let publication = call.services.configs.prepare_publish(new, &caller)?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let warning = services.configs.publish(publication, &caller).await?;
-        let mut reply = dialect.done(true);
+        let mut reply = dialect.success_reply(true);
         if let Some(warning) = warning {
-            reply::warn(reply.headers_mut(), &warning);
+            reply::add_warning_header(reply.headers_mut(), &warning);
         }
         Ok(reply)
     }))
 }
 
 /// The gray version in a publish request, if there is one.
-pub(super) fn variant<'a>(params: &'a Params<'_>) -> Result<Option<NewGray<'a>>> {
+pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Option<NewGray<'a>>> {
     let given = |name| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     // Nacos 3.2 tools send the rule under either of two parameter names.
     let of_nacos = given("grayMatchRuleExp");
     let (Some(name), Some(expression)) = (given("grayName"), of_nacos.or(given("grayRuleExp"))) else {
         return Ok(None);
     };
-    let version = given("grayVersion").unwrap_or_else(|| label_terms::version_of(expression));
+    let version = given("grayVersion").unwrap_or_else(|| label_terms::required_format_version(expression));
     // Before Nacos 3.2 had rules for labels, the default was `label`, in which a comma separates pairs.
     let is_of_nacos = of_nacos.is_some() || label_terms::check(version, expression).is_ok();
     let priority = given("grayPriority").map(|text| form::number(text, "int"));

@@ -17,7 +17,7 @@ use domain::config::{Client, EntryWithAuthor, Gray, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
 use engine::settings::Consistency;
-use engine::shared_json::{LARGE_BYTES, SharedJson};
+use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 
 const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
 const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");
@@ -35,13 +35,15 @@ pub(super) enum ConfigRenderer {
 }
 
 impl ConfigRenderer {
-    fn answer(self, services: &Arc<Services>, reading: Option<ServedVersion>) -> Result<HandlerOutput> {
+    fn render(self, services: &Arc<Services>, reading: Option<ServedVersion>) -> Result<HandlerOutput> {
         match (self, reading) {
             (ConfigRenderer::Plain(show), reading) => show(reading).map(HandlerOutput::Ready),
-            (ConfigRenderer::InJson(show), Some(reading)) if reading.content().len() >= LARGE_BYTES => {
+            (ConfigRenderer::InJson(show), Some(reading))
+                if reading.content().len() >= SHARED_JSON_BYTES_MIN =>
+            {
                 let clients = Arc::clone(&services.clients);
-                Ok(HandlerOutput::later(async move {
-                    let json = clients.large_texts.json(reading.content()).await;
+                Ok(HandlerOutput::deferred(async move {
+                    let json = clients.large_texts.get_or_encode(reading.content()).await;
                     show(Some(reading), json)
                 }))
             }
@@ -56,13 +58,19 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
     check_tag(tag)?;
     let client = request_client(call.request);
     if !is_linearizable_by_default(call.services, &call.params)? {
-        return show.answer(call.services, reading(call.services, client, &key, tag)?);
+        return show.render(
+            call.services,
+            read_served_version(call.services, client, &key, tag)?,
+        );
     }
     let services = Arc::clone(call.services);
     let tag = tag.map(str::to_owned);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         services.configs.catch_up().await?;
-        match show.answer(&services, reading(&services, client, &key, tag.as_deref())?)? {
+        match show.render(
+            &services,
+            read_served_version(&services, client, &key, tag.as_deref())?,
+        )? {
             HandlerOutput::Ready(reply) => Ok(reply),
             HandlerOutput::Later(reply) => reply.await,
         }
@@ -97,7 +105,7 @@ fn request_client(request: &Request) -> RequestClient {
     }
 }
 
-fn reading(
+fn read_served_version(
     services: &Services,
     client: RequestClient,
     key: &ConfigKey,
@@ -163,18 +171,18 @@ fn headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMa
     let mut headers = HeaderMap::with_capacity(12);
     headers.insert(CONTENT_TYPE, TEXT);
     headers.insert(CONFIG_TYPE, HeaderValue::from_static(attributes.kind.as_str()));
-    insert(&mut headers, CONTENT_MD5, md5.as_bytes());
-    insert(&mut headers, LAST_MODIFIED, modified.as_bytes());
+    insert_header(&mut headers, CONTENT_MD5, md5.as_bytes());
+    insert_header(&mut headers, LAST_MODIFIED, modified.as_bytes());
     no_cache(&mut headers);
     if encrypted_data_key.is_empty() {
         headers.insert(ENCRYPTED_DATA_KEY, HeaderValue::from_static(""));
     } else {
-        insert(&mut headers, ENCRYPTED_DATA_KEY, encrypted_data_key.as_bytes());
+        insert_header(&mut headers, ENCRYPTED_DATA_KEY, encrypted_data_key.as_bytes());
     }
     headers
 }
 
-fn insert(headers: &mut HeaderMap, name: HeaderName, value: &[u8]) {
+fn insert_header(headers: &mut HeaderMap, name: HeaderName, value: &[u8]) {
     // An encrypted data key with control characters cannot be sent as a header and is omitted.
     if let Ok(value) = HeaderValue::from_bytes(value) {
         headers.insert(name, value);

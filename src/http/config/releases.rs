@@ -9,9 +9,9 @@ use super::atomic_changes::ChangeJson;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::base::routing::{ProposalOptions, ReleaseSeries, Revision};
+use crate::service::base::routing::{MultiPartRelease, ProposalOptions, ProposalRevision};
 use crate::service::release::{Release, ReleaseResult};
-use crate::service::undo::{Target, UndoResult};
+use crate::service::undo::{UndoResult, UndoTarget};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -83,13 +83,17 @@ pub(super) enum ReleaseOutcomeJson {
 }
 
 /// Converts the changes in a request into the steps of a release.
-pub(super) fn steps(call: &Call<'_>, changes: &[NamespacedChangeJson], caller: &Caller) -> Result<Release> {
+pub(super) fn build_release(
+    call: &Call<'_>,
+    changes: &[NamespacedChangeJson],
+    caller: &Caller,
+) -> Result<Release> {
     let mut release = Release::default();
     for NamespacedChangeJson {
         namespace, change, ..
     } in changes
     {
-        change.add_to(&mut release, &call.services.configs, Some(namespace), caller)?;
+        change.add_to_release(&mut release, &call.services.configs, Some(namespace), caller)?;
     }
     Ok(release)
 }
@@ -110,12 +114,12 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
         let revision = body.revision;
         routing.proposal = Some(ProposalOptions {
             at_ms: body.at_ms.or(routing.proposal.and_then(|given| given.at_ms)),
-            replaces: body.proposal.map(|id| Revision { id, revision }),
+            replaces: body.proposal.map(|id| ProposalRevision { id, revision }),
         });
     }
     routing.is_dry_run |= body.dry_run;
     if body.part_of.is_some() {
-        routing.series = Some(ReleaseSeries::of(body.part_of));
+        routing.series = Some(MultiPartRelease::from_id(body.part_of));
     }
     Ok(caller)
 }
@@ -138,16 +142,16 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {
-            let release = steps(&call, &body.changes, &caller)?;
-            call.reply_later(async move {
-                let released = services.configs.releases.make(&caller, release).await?;
+            let release = build_release(&call, &body.changes, &caller)?;
+            call.reply_async(async move {
+                let released = services.configs.releases.execute(&caller, release).await?;
                 Ok(ReleaseOutcomeJson::Released(released))
             })
         }
         (Some(undo), true) => {
             let target = match (undo.releases, undo.reason) {
-                (Some(ids), None) => Target::Ids(ids.into_iter().collect()),
-                (None, Some(reason)) => Target::Reason(reason),
+                (Some(ids), None) => UndoTarget::Ids(ids.into_iter().collect()),
+                (None, Some(reason)) => UndoTarget::Reason(reason),
                 _ => {
                     return Err(Error::Invalid(
                         "undo requires exactly one of the fields releases and reason".to_owned(),
@@ -155,7 +159,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
                 }
             };
             let namespace = undo.namespace_id.as_deref().map(NamespaceId::new);
-            call.reply_later(async move {
+            call.reply_async(async move {
                 let undone = services.undo(&caller, namespace, target).await?;
                 Ok(ReleaseOutcomeJson::Undone(undone))
             })

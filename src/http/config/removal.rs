@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::reading::check_tag;
-use super::selection::{ids, selected_ids};
+use super::selection::{parse_config_ids, selected_ids};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::RestResult;
 use crate::http::routes::{Call, Route, rows};
@@ -21,8 +21,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/cs/config"             ConfigWrite Nothing V3       remove;
     Delete "/v3/admin/cs/config/beta"          ConfigWrite Leader  V3       stop_beta;
     Delete "/v3/console/cs/config/beta"        ConfigWrite Leader  V3       stop_beta;
-    Delete "/v3/admin/cs/config/batch"         Checked     Leader  V3       remove_all;
-    Delete "/v3/console/cs/config/batchDelete" Checked     Leader  V3       remove_all;
+    Delete "/v3/admin/cs/config/batch"         Checked     Leader  V3       remove_batch;
+    Delete "/v3/console/cs/config/batchDelete" Checked     Leader  V3       remove_batch;
 };
 
 /// DELETE: removes a config, one of its gray versions, or several configs by ID.
@@ -49,44 +49,44 @@ fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
             .remove(key, VersionSelector::beta(""), &caller)
             .await
     };
-    call.done_after(removed, stopped)
+    call.await_and_reply_success(removed, stopped)
 }
 
 /// DELETE: removes a config, or with `tag` only that gray version.
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let tag = call.params.get("tag").filter(|tag| !tag.trim().is_empty());
     let variant = tag.map_or(VersionSelector::Formal, VersionSelector::tag);
-    remove_variant(&call, variant)
+    remove_gray_version(&call, variant)
 }
 
 /// DELETE `/beta`: removes the beta version, so that all clients see the stable version again.
 fn stop_beta(call: Call<'_>) -> Result<HandlerOutput> {
-    remove_variant(&call, VersionSelector::beta(""))
+    remove_gray_version(&call, VersionSelector::beta(""))
 }
 
-pub(super) fn remove_variant(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
+pub(super) fn remove_gray_version(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
     let (key, caller) = (call.config()?, call.immediate_caller()?);
     let services = Arc::clone(call.services);
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.configs.remove(key, variant, &caller).await },
         true,
     )
 }
 
 /// DELETE `/batch`: removes several configs by ID.
-fn remove_all(call: Call<'_>) -> Result<HandlerOutput> {
+fn remove_batch(call: Call<'_>) -> Result<HandlerOutput> {
     remove_by_ids(&call, true)
 }
 
 /// Removes the configs listed in `ids` and responds with `done`.
 fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Result<HandlerOutput> {
-    let ids = ids(&call.params.list(&["ids"]).ok_or(Error::Missing {
+    let ids = parse_config_ids(&call.params.list(&["ids"]).ok_or(Error::Missing {
         name: "ids",
         kind: "List",
     })?)?;
     let ids = selected_ids(call, &ids, Action::Write)?;
     let (caller, services) = (call.immediate_caller()?, Arc::clone(call.services));
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.configs.remove_by_ids(&ids, &caller).await },
         done,
     )

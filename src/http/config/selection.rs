@@ -7,7 +7,7 @@ use domain::config::ConfigId;
 use engine::error::{Error, Result};
 
 /// Parses a list of IDs.
-pub(super) fn ids(list: &str) -> Result<Vec<ConfigId>> {
+pub(super) fn parse_config_ids(list: &str) -> Result<Vec<ConfigId>> {
     let id = |text: &str| match text.trim().parse() {
         Ok(id) => Ok(ConfigId(id)),
         Err(_) => Err(Error::Unreadable {
@@ -32,7 +32,7 @@ pub(super) fn selected_ids(call: &Call<'_>, ids: &[ConfigId], action: Action) ->
     };
     call.services
         .configs
-        .select_by_ids(&call.rights(), ids, namespace, action)
+        .select_by_ids(&call.permissions(), ids, namespace, action)
 }
 
 #[cfg(test)]
@@ -41,9 +41,9 @@ mod tests {
 
     #[test]
     fn id_lists_are_parsed() {
-        assert_eq!(ids("1,2"), Ok(vec![ConfigId(1), ConfigId(2)]));
-        assert_eq!(ids(""), Ok(vec![]));
-        assert!(matches!(ids("1,abc"), Err(Error::Unreadable { .. })));
-        assert!(matches!(ids("-1"), Err(Error::Unreadable { .. })));
+        assert_eq!(parse_config_ids("1,2"), Ok(vec![ConfigId(1), ConfigId(2)]));
+        assert_eq!(parse_config_ids(""), Ok(vec![]));
+        assert!(matches!(parse_config_ids("1,abc"), Err(Error::Unreadable { .. })));
+        assert!(matches!(parse_config_ids("-1"), Err(Error::Unreadable { .. })));
     }
 }

@@ -39,7 +39,7 @@ fn set(call: Call<'_>) -> Result<HandlerOutput> {
             .map_err(|error| Error::Invalid(format!("patterns must be a JSON array: {error}")))?,
     };
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .configs

@@ -9,7 +9,7 @@ use http::{Response, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::selection::{self, ids};
+use super::selection::{self, parse_config_ids};
 use crate::http::content::{Content, PartWriter};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
@@ -17,11 +17,11 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, CodedJson, Reply};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::transfer::{Policy, Target, TransferResult};
+use crate::service::config::transfer::{ImportConflictPolicy, ImportTarget, TransferResult};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
-use domain::model::{NamespaceId, date_time};
+use domain::model::{NamespaceId, format_date_time};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -37,24 +37,24 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 fn export(call: Call<'_>) -> Result<HandlerOutput> {
-    archive(&call, ManifestFormat::V2)
+    export_archive(&call, ManifestFormat::V2)
 }
 
 /// Like [`export`], with the IDs in a form. Thousands of IDs are too long for a GET request.
 fn export_selected(call: Call<'_>) -> Result<HandlerOutput> {
     let ids = call.params.list(&["ids"]);
     if ids.is_none_or(|ids| ids.trim().is_empty()) {
-        return Err(Error::missing("ids"));
+        return Err(Error::missing_parameter("ids"));
     }
-    archive(&call, ManifestFormat::V2)
+    export_archive(&call, ManifestFormat::V2)
 }
 
 /// Exports the configs whose IDs are in `ids`, or else those that match the query.
-pub(super) fn archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOutput> {
+pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOutput> {
     let params = &call.params;
-    let text = |names: &[&str]| params.any(names).unwrap_or_default();
+    let text = |names: &[&str]| params.first_present(names).unwrap_or_default();
     let chosen = params.list(&["ids"]).filter(|ids| !ids.trim().is_empty());
-    let chosen = chosen.map(|list| ids(&list)).transpose()?;
+    let chosen = chosen.map(|list| parse_config_ids(&list)).transpose()?;
     let namespace = namespace(call)?;
     let chosen = chosen.map(|ids| selection::selected_ids(call, &ids, Action::Read));
     let chosen = chosen.transpose()?;
@@ -63,7 +63,7 @@ pub(super) fn archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOu
     }
     let visible = match &chosen {
         Some(_) => VisibilityFilter::everything(),
-        None => call.visible(Kind::Config, Some(&namespace))?,
+        None => call.visibility_filter(Kind::Config, Some(&namespace))?,
     };
     let query = Query {
         data_id: Pattern::blur(text(&["dataId"])),
@@ -76,10 +76,10 @@ pub(super) fn archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOu
         Some(ids) => services.configs.export_ids(&ids, form, writer),
         None => services.configs.export(&query, &visible, form, writer),
     };
-    let now = date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
+    let now = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!("attachment;filename=nacos_config_export_{now}.zip");
-    call.reply_exporting(move || {
-        let mut reply = Response::new(Content::written(write));
+    call.reply_export(move || {
+        let mut reply = Response::new(Content::from_writer(write));
         let headers = reply.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         if let Ok(name) = HeaderValue::try_from(name) {
@@ -91,38 +91,38 @@ pub(super) fn archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOu
 
 fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
     let name = names::config(&call.params);
-    valid(name.namespace.or(call.params.get("targetNamespaceId")))
+    validate_namespace(name.namespace.or(call.params.get("targetNamespaceId")))
 }
 
-fn valid(namespace: Option<&str>) -> Result<NamespaceId> {
+fn validate_namespace(namespace: Option<&str>) -> Result<NamespaceId> {
     let checked = domain::model::validate::namespace_id(namespace.unwrap_or_default());
     checked.map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     Ok(NamespaceId::from(namespace))
 }
 
 /// Parses the options of an import and checks that the caller has permission for the whole namespace.
-fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
+fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<ImportTarget> {
     let caller = call.caller_with_release_options()?;
     let everything = Resource::all(Kind::Config, namespace.as_str());
     call.services
         .configs
         .releases
-        .allow(&caller, everything, caller.routing.action())?;
+        .check_permission(&caller, everything, caller.routing.required_action())?;
     let policy = call.params.get("policy").map(str::trim).unwrap_or_default();
     let policy = match policy {
-        "" => Policy::Abort,
-        name => Policy::from_name(name).ok_or_else(|| Error::Unreadable {
+        "" => ImportConflictPolicy::Abort,
+        name => ImportConflictPolicy::from_name(name).ok_or_else(|| Error::Unreadable {
             kind: "com.alibaba.nacos.config.server.model.SameConfigPolicy",
             text: name.to_owned(),
         })?,
     };
-    Ok(Target {
+    Ok(ImportTarget {
         namespace,
         policy,
         caller,
         source_user: call
             .params
-            .any(&["src_user", "srcUser"])
+            .first_present(&["src_user", "srcUser"])
             .unwrap_or_default()
             .to_owned(),
     })
@@ -152,28 +152,33 @@ fn empty_import_reply(dialect: Dialect, why: EmptyImportReason, data: Value) -> 
         (_, EmptyImportReason::Empty) => (100_005, "导入的文件数据为空"),
         (_, EmptyImportReason::NotChosen) => (100_006, "没有选择任何配置"),
     };
-    coded(dialect, code, message, data)
+    reply_with_code(dialect, code, message, data)
 }
 
 /// The response to a completed import or copy. `message` is shown in v1.
-fn done(dialect: Dialect, message: &'static str, done: &TransferResult, release: Option<u64>) -> Reply {
-    let mut data = data(done);
+fn transfer_success_reply(
+    dialect: Dialect,
+    message: &'static str,
+    done: &TransferResult,
+    release: Option<u64>,
+) -> Reply {
+    let mut data = transfer_result_json(done);
     if let Some(id) = release {
         data["release"] = id.into();
     }
     match dialect {
         Dialect::V3 => dialect.reply(data),
-        _ => coded(dialect, 200, message, data),
+        _ => reply_with_code(dialect, 200, message, data),
     }
 }
 
-fn coded(dialect: Dialect, code: i32, message: &'static str, data: Value) -> Reply {
+fn reply_with_code(dialect: Dialect, code: i32, message: &'static str, data: Value) -> Reply {
     let body = CodedJson { code, message, data };
-    reply::json_with(StatusCode::OK, dialect.content_type(), &body)
+    reply::json_with_status(StatusCode::OK, dialect.content_type(), &body)
 }
 
 /// The `data` field of the response. Empty lists are omitted.
-fn data(done: &TransferResult) -> Value {
+fn transfer_result_json(done: &TransferResult) -> Value {
     let mut data = json!({"succCount": done.written, "skipCount": done.skipped.len()});
     let lists = [
         ("failData", json!(done.failed)),
@@ -192,11 +197,11 @@ fn data(done: &TransferResult) -> Value {
             data.insert("warnings".to_owned(), json!(done.released.warnings));
         }
     }
-    add_unrecognized(&mut data, &done.unrecognized);
+    add_unrecognized_files(&mut data, &done.unrecognized);
     data
 }
 
-fn add_unrecognized(data: &mut Value, names: &[String]) {
+fn add_unrecognized_files(data: &mut Value, names: &[String]) {
     if let Some(data) = data.as_object_mut().filter(|_| !names.is_empty()) {
         let items = names.iter().map(|name| json!({"itemName": name}));
         data.insert("unrecognizedCount".to_owned(), names.len().into());
@@ -206,7 +211,7 @@ fn add_unrecognized(data: &mut Value, names: &[String]) {
 
 /// Imports the configs of a file. With `dryRun=true`, only reports what would happen.
 pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let (target, dialect) = (target(&call, namespace(&call)?)?, call.route.dialect);
+    let (target, dialect) = (parse_import_target(&call, namespace(&call)?)?, call.route.dialect);
     let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
     let source: Box<dyn Source> = match (large, call.request.file()?) {
         (Some(upload), _) => Box::new(upload),
@@ -219,8 +224,8 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
             )));
         }
     };
-    let (services, with_release) = (Arc::clone(call.services), call.wants_release()?);
-    Ok(HandlerOutput::later(async move {
+    let (services, with_release) = (Arc::clone(call.services), call.includes_release_id()?);
+    Ok(HandlerOutput::deferred(async move {
         let opened = tokio::task::spawn_blocking(move || Archive::open(source)).await;
         let none = |why, reason: String| {
             Ok(empty_import_reply(
@@ -233,7 +238,7 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
             Ok(archive) => archive,
             Err(ArchiveError::Empty { unrecognized }) => {
                 let mut data = json!({"succCount": 0});
-                add_unrecognized(&mut data, &unrecognized);
+                add_unrecognized_files(&mut data, &unrecognized);
                 return Ok(empty_import_reply(dialect, EmptyImportReason::Empty, data));
             }
             Err(error @ ArchiveError::NoZip(_)) => {
@@ -242,11 +247,11 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
             Err(ArchiveError::Manifest(reason)) => return none(EmptyImportReason::Manifest, reason),
         };
         match services.configs.import(archive, &target).await {
-            Ok(transferred) => Ok(done(
+            Ok(transferred) => Ok(transfer_success_reply(
                 dialect,
                 "import success",
                 &transferred,
-                target.release().await.filter(|_| with_release),
+                target.release_id().await.filter(|_| with_release),
             )),
             Err(Error::NoNamespace { .. }) => Ok(empty_import_reply(
                 dialect,
@@ -261,7 +266,7 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
 /// A config to copy. The API versions use different field names, and tools send several of them together.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct CopyJson {
+struct ClonedConfigJson {
     cfg_id: Option<IdJson>,
     config_id: Option<IdJson>,
     target_data_id: Option<String>,
@@ -278,7 +283,7 @@ enum IdJson {
     Text(String),
 }
 
-impl CopyJson {
+impl ClonedConfigJson {
     fn id(&self) -> Result<ConfigId> {
         let id = match self.cfg_id.as_ref().or(self.config_id.as_ref()) {
             Some(IdJson::Number(id)) => Ok(*id),
@@ -311,9 +316,9 @@ pub(super) fn clone(call: Call<'_>) -> Result<HandlerOutput> {
         _ => "tenant",
     };
     let (source, into) = clone_namespaces(&call.params, call.route.dialect);
-    let into = valid(Some(into.ok_or(Error::missing(name))?))?;
-    let (target, dialect) = (target(&call, into)?, call.route.dialect);
-    let chosen: Vec<CopyJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
+    let into = validate_namespace(Some(into.ok_or(Error::missing_parameter(name))?))?;
+    let (target, dialect) = (parse_import_target(&call, into)?, call.route.dialect);
+    let chosen: Vec<ClonedConfigJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON array of configs to clone: {error}"
         ))
@@ -331,21 +336,21 @@ pub(super) fn clone(call: Call<'_>) -> Result<HandlerOutput> {
     let ids = call
         .services
         .configs
-        .select_by_ids(&call.rights(), &ids, source, Action::Read)?;
+        .select_by_ids(&call.permissions(), &ids, source, Action::Read)?;
     let known = call.services.configs.keys_by_id(&ids);
     let ids: BTreeSet<_> = ids.into_iter().collect();
     chosen.retain(|(id, ..)| ids.contains(id));
-    if known.is_empty() && call.services.namespaces.has(target.namespace.as_public_str()) {
+    if known.is_empty() && call.services.namespaces.exists(target.namespace.as_public_str()) {
         return Ok(HandlerOutput::Ready(none(EmptyImportReason::Empty)));
     }
-    let (services, with_release) = (Arc::clone(call.services), call.wants_release()?);
-    Ok(HandlerOutput::later(async move {
+    let (services, with_release) = (Arc::clone(call.services), call.includes_release_id()?);
+    Ok(HandlerOutput::deferred(async move {
         match services.configs.clone_configs(&chosen, &target).await {
-            Ok(transferred) => Ok(done(
+            Ok(transferred) => Ok(transfer_success_reply(
                 dialect,
                 "Clone Completed Successfully",
                 &transferred,
-                target.release().await.filter(|_| with_release),
+                target.release_id().await.filter(|_| with_release),
             )),
             Err(Error::NoNamespace { .. }) => Ok(empty_import_reply(
                 dialect,
@@ -363,7 +368,7 @@ mod tests {
 
     #[test]
     fn cloned_config_requires_id() {
-        let id = |json: &str| serde_json::from_str::<CopyJson>(json).expect("JSON").id();
+        let id = |json: &str| serde_json::from_str::<ClonedConfigJson>(json).expect("JSON").id();
         assert_eq!(id(r#"{"cfgId":7}"#).expect("an id"), ConfigId(7));
         assert_eq!(id(r#"{"configId":" 7 "}"#).expect("an id"), ConfigId(7));
         for (json, reason) in [

@@ -9,14 +9,14 @@ use super::reading::{ConfigRenderer, headers_and_content, read};
 use super::{publishing, transfer};
 use crate::http::dialect::Dialect;
 use crate::http::form::NamespaceSpelling;
-use crate::http::handler_output::{HandlerOutput, List};
+use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::names;
 use crate::http::pages::{PageJson, page};
-use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, or_null};
+use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, empty_to_null};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::clients::expensive::LIST_BYTES;
-use crate::service::config::{Name, ServedVersion};
+use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::config::{RawConfigName, ServedVersion};
 use domain::access::Kind;
 use domain::config::{Entry, EntryWithAuthor, Gray, Pattern, Query};
 use domain::model::NamespaceId;
@@ -32,14 +32,14 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET: reads a config, unless a query parameter requests a list, the details, or the beta version.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    if let Some(form) = names::export(&call.params) {
-        return transfer::archive(&call, form);
+    if let Some(form) = names::export_format(&call.params) {
+        return transfer::export_archive(&call, form);
     }
     if let Some(mode) = call.params.get("search") {
         return search(&call, mode);
     }
     if call.params.get("show") == Some("all") {
-        return show_all(&call);
+        return get_config_details(&call);
     }
     let key = call.config()?;
     if call.params.get("beta") == Some("true") {
@@ -47,7 +47,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
         return call.reply(RestResult {
             code: 200,
             message: Some("query beta ok"),
-            data: beta.map(|gray| GrayJson::of(&gray, call.params.spelling()).to_value()),
+            data: beta.map(|gray| GrayJson::new(&gray, call.params.namespace_spelling()).to_value()),
         });
     }
     read(
@@ -91,16 +91,16 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
         other => return Err(Error::Invalid(format!("invalid search : {other}"))),
     };
     let name = names::config(params);
-    let visible = call.visible(Kind::Config, Some(&NamespaceId::from(name.namespace)))?;
+    let visible = call.visibility_filter(Kind::Config, Some(&NamespaceId::from(name.namespace)))?;
     // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
-    Name {
+    RawConfigName {
         group: None,
         data_id: None,
         ..name
     }
     .check_characters()?;
-    let data_id = name.data_id.ok_or(Error::missing("dataId"))?;
-    let group = name.group.ok_or(Error::missing("group"))?;
+    let data_id = name.data_id.ok_or(Error::missing_parameter("dataId"))?;
+    let group = name.group.ok_or(Error::missing_parameter("group"))?;
     let page = page(params, None)?;
     let query = Query {
         namespace: NamespaceId::from(name.namespace),
@@ -121,25 +121,29 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
         key: !accurate && !by_tags,
         kind: !(accurate && by_tags),
     };
-    let spelling = params.spelling();
-    let write = move |services: &Services, list: &mut List| {
+    let spelling = params.namespace_spelling();
+    let write = move |services: &Services, list: &mut ListResponseWriter| {
         let found = services.configs.search(&query, page, &visible);
         list.reply(PageJson::lazy(&found, |entry| {
-            ItemJson::of(entry, columns, spelling)
+            ItemJson::new(entry, columns, spelling)
         }))
     };
-    call.expensive(
-        LIST_BYTES,
-        HandlerOutput::listing(call.services, Dialect::V1Config, write),
+    call.run_with_read_permit(
+        LIST_RESERVATION_BYTES,
+        HandlerOutput::streamed_list(call.services, Dialect::V1Config, write),
     )
 }
 
-fn show_all(call: &Call<'_>) -> Result<HandlerOutput> {
-    let (key, dialect, spelling) = (call.config()?, call.route.dialect, call.params.spelling());
+fn get_config_details(call: &Call<'_>) -> Result<HandlerOutput> {
+    let (key, dialect, spelling) = (
+        call.config()?,
+        call.route.dialect,
+        call.params.namespace_spelling(),
+    );
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(match super::reading::detail(services, &key)? {
             None => reply::reply(StatusCode::OK, None, ""),
-            Some(detail) => dialect.reply(DetailJson::of(&detail, spelling)),
+            Some(detail) => dialect.reply(DetailJson::new(&detail, spelling)),
         })
     }))
 }
@@ -149,7 +153,7 @@ fn catalog(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect) = (call.config()?, call.route.dialect);
     Ok(HandlerOutput::blocking(call.services, move |services| {
         let detail = super::reading::detail(services, &key)?;
-        let data = detail.as_ref().map(AdvanceJson::from);
+        let data = detail.as_ref().map(ConfigAdvanceInfoJson::from);
         Ok(dialect.reply(RestResult::ok(data)))
     }))
 }
@@ -179,7 +183,7 @@ struct ItemJson<'a> {
 }
 
 impl ItemJson<'_> {
-    fn of(entry: &Entry, columns: Columns, spelling: NamespaceSpelling) -> ItemJson<'_> {
+    fn new(entry: &Entry, columns: Columns, spelling: NamespaceSpelling) -> ItemJson<'_> {
         let key = &*entry.attributes.encrypted_data_key;
         ItemJson {
             id: entry.id.0.to_string(),
@@ -209,11 +213,11 @@ struct DetailJson<'a> {
     tenant: &'a str,
     app_name: &'a str,
     #[serde(flatten)]
-    advance: AdvanceJson<'a>,
+    advance: ConfigAdvanceInfoJson<'a>,
 }
 
 impl<'a> DetailJson<'a> {
-    fn of(detail: &'a EntryWithAuthor, spelling: NamespaceSpelling) -> DetailJson<'a> {
+    fn new(detail: &'a EntryWithAuthor, spelling: NamespaceSpelling) -> DetailJson<'a> {
         let entry = &detail.entry;
         DetailJson {
             id: entry.id.0.to_string(),
@@ -224,7 +228,7 @@ impl<'a> DetailJson<'a> {
             encrypted_data_key: &entry.attributes.encrypted_data_key,
             tenant: spelling.of(&entry.key),
             app_name: &entry.attributes.app_name,
-            advance: AdvanceJson::from(detail),
+            advance: ConfigAdvanceInfoJson::from(detail),
         }
     }
 }
@@ -232,7 +236,7 @@ impl<'a> DetailJson<'a> {
 /// The advanced attributes of a config, in the Nacos format (`ConfigAdvanceInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct AdvanceJson<'a> {
+struct ConfigAdvanceInfoJson<'a> {
     r#type: &'a str,
     create_time: i64,
     modify_time: i64,
@@ -245,8 +249,8 @@ struct AdvanceJson<'a> {
     config_tags: Option<String>,
 }
 
-impl<'a> From<&'a EntryWithAuthor> for AdvanceJson<'a> {
-    fn from(detail: &'a EntryWithAuthor) -> AdvanceJson<'a> {
+impl<'a> From<&'a EntryWithAuthor> for ConfigAdvanceInfoJson<'a> {
+    fn from(detail: &'a EntryWithAuthor) -> ConfigAdvanceInfoJson<'a> {
         let AttributesJson {
             r#type,
             config_tags,
@@ -257,12 +261,12 @@ impl<'a> From<&'a EntryWithAuthor> for AdvanceJson<'a> {
             app_name: _,
             encrypted_data_key: _,
         } = AttributesJson::from(&*detail.entry.attributes);
-        AdvanceJson {
+        ConfigAdvanceInfoJson {
             r#type,
             create_time: detail.entry.created_ms,
             modify_time: detail.entry.modified_ms,
-            create_user: or_null(&detail.user),
-            create_ip: or_null(&detail.ip),
+            create_user: empty_to_null(&detail.user),
+            create_ip: empty_to_null(&detail.ip),
             desc,
             r#use,
             effect,
@@ -289,14 +293,14 @@ struct GrayJson<'a> {
 }
 
 impl<'a> GrayJson<'a> {
-    fn of(gray: &'a Gray, spelling: NamespaceSpelling) -> GrayJson<'a> {
+    fn new(gray: &'a Gray, spelling: NamespaceSpelling) -> GrayJson<'a> {
         GrayJson {
             id: gray.id.0.to_string(),
             data_id: gray.key.data_id(),
             group: gray.key.group(),
             content: String::from_utf8_lossy(&gray.content),
             md5: gray.md5_hex.as_str(),
-            encrypted_data_key: or_null(&gray.attributes.encrypted_data_key),
+            encrypted_data_key: empty_to_null(&gray.attributes.encrypted_data_key),
             tenant: spelling.of(&gray.key),
             app_name: &gray.attributes.app_name,
             r#type: None,

@@ -19,10 +19,10 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET: the content of the version that the client sees.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    read(&call, call.config()?, ConfigRenderer::InJson(show))
+    read(&call, call.config()?, ConfigRenderer::InJson(render_config))
 }
 
-fn show(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
+fn render_config(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
         return Err(Error::NotFound("config data not exist".to_owned()));
     };

@@ -16,10 +16,10 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::reply::Reply;
-use crate::http::reply::{self, TEXT, coded, or_null};
+use crate::http::reply::{self, TEXT, empty_to_null, with_result_code};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::{Name, ServedVersion};
-use crate::service::search::SearchText;
+use crate::service::config::{RawConfigName, ServedVersion};
+use crate::service::search::SearchPattern;
 use domain::access::Kind;
 use domain::config::{Entry, EntryWithAuthor, Gray, GrayRule, Pattern, Query, RuleKind};
 use domain::model::{ConfigType, NamespaceId};
@@ -42,12 +42,12 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Maximum length of the reason for a publish, in characters.
-const MESSAGE_MAX: usize = 512;
+const MESSAGE_CHARS_MAX: usize = 512;
 
 /// A config in lists (`ConfigBasicInfo`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct BasicJson<'a> {
+struct ConfigBasicInfoJson<'a> {
     id: String,
     namespace_id: &'a str,
     group_name: &'a str,
@@ -61,10 +61,10 @@ struct BasicJson<'a> {
     modify_time: i64,
 }
 
-impl<'a> From<&'a Entry> for BasicJson<'a> {
-    fn from(entry: &'a Entry) -> BasicJson<'a> {
+impl<'a> From<&'a Entry> for ConfigBasicInfoJson<'a> {
+    fn from(entry: &'a Entry) -> ConfigBasicInfoJson<'a> {
         let attributes = AttributesJson::from(&*entry.attributes);
-        BasicJson {
+        ConfigBasicInfoJson {
             id: entry.id.0.to_string(),
             namespace_id: entry.key.public_namespace(),
             group_name: entry.key.group(),
@@ -84,11 +84,11 @@ fn detail(detail: &EntryWithAuthor) -> Value {
     let entry = &detail.entry;
     let more = json!({
         "content": String::from_utf8_lossy(&entry.content),
-        "createUser": or_null(&detail.user),
-        "createIp": or_null(&detail.ip),
+        "createUser": empty_to_null(&detail.user),
+        "createIp": empty_to_null(&detail.ip),
     });
     let attributes = AttributesJson::from(&*entry.attributes);
-    let parts = [json!(attributes), json!(BasicJson::from(entry)), more];
+    let parts = [json!(attributes), json!(ConfigBasicInfoJson::from(entry)), more];
     let fields = parts.into_iter().filter_map(|part| match part {
         Value::Object(fields) => Some(fields),
         _ => None,
@@ -124,10 +124,12 @@ pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "",
         });
     }
-    let message = call.params.any(&["message", "publishMessage", "changeMessage"]);
-    if message.is_some_and(|message| message.chars().count() > MESSAGE_MAX) {
+    let message = call
+        .params
+        .first_present(&["message", "publishMessage", "changeMessage"]);
+    if message.is_some_and(|message| message.chars().count() > MESSAGE_CHARS_MAX) {
         return Err(Error::Invalid(format!(
-            "too long changeMessage, over {MESSAGE_MAX}"
+            "too long changeMessage, over {MESSAGE_CHARS_MAX}"
         )));
     }
     publishing::publish(call)
@@ -163,7 +165,7 @@ struct RuleJson<'a> {
 }
 
 /// The rule of a gray version, as a JSON string.
-pub(super) fn rule(rule: &GrayRule) -> String {
+pub(super) fn gray_rule_json(rule: &GrayRule) -> String {
     let rule = RuleJson {
         r#type: rule.kind.as_str(),
         version: &rule.version,
@@ -197,13 +199,13 @@ pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value 
         "modifyTime": gray.modified_ms,
         "content": String::from_utf8_lossy(&gray.content),
         "desc": desc,
-        "encryptedDataKey": or_null(encrypted_data_key),
+        "encryptedDataKey": empty_to_null(encrypted_data_key),
         "createUser": null,
         "createIp": null,
-        "configTags": or_null(&config_tags),
+        "configTags": empty_to_null(&config_tags),
         "schema": schema,
         "grayName": &*gray.name,
-        "grayRule": rule(&gray.rule),
+        "grayRule": gray_rule_json(&gray.rule),
     });
     // Nacos does not return these fields here. Consoles send them back with the next publish.
     let more = [("use", purpose), ("effect", effect)];
@@ -219,10 +221,12 @@ pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value 
 /// GET `/list`: configs by name, where `*` is a wildcard, and by content.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (query, page) = (query(&call.params)?, page_v3(&call.params)?);
-    let visible = call.visible(Kind::Config, Some(&query.namespace))?;
-    call.reply_listing(move |services, list| {
+    let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
+    call.reply_with_list(move |services, list| {
         let found = services.configs.search(&query, page, &visible);
-        list.reply(PageJson::lazy(&found, |entry| BasicJson::from(&**entry)))
+        list.reply(PageJson::lazy(&found, |entry| {
+            ConfigBasicInfoJson::from(&**entry)
+        }))
     })
 }
 
@@ -232,16 +236,16 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 fn names(call: Call<'_>) -> Result<HandlerOutput> {
     let mut query = query(&call.params)?;
     let name = names::config(&call.params);
-    let (mut group, mut data_id) = (SearchText::default(), SearchText::default());
+    let (mut group, mut data_id) = (SearchPattern::default(), SearchPattern::default());
     if call.params.flag("ignoreCase")?.unwrap_or(false) {
-        group = SearchText::exact(name.group.unwrap_or_default())?;
-        data_id = SearchText::exact(name.data_id.unwrap_or_default())?;
+        group = SearchPattern::exact(name.group.unwrap_or_default())?;
+        data_id = SearchPattern::exact(name.data_id.unwrap_or_default())?;
         (query.group, query.data_id) = (Pattern::Any, Pattern::Any);
     }
     let with_attributes = call.params.get("attributes") == Some("true");
-    let visible = call.visible(Kind::Config, Some(&query.namespace))?;
+    let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
     let services = Arc::clone(call.services);
-    call.reply_exporting(move || {
+    call.reply_export(move || {
         reply::json_lines(move |writer| {
             services.configs.for_each_config(&query, &visible, |entry| {
                 let key = &entry.key;
@@ -275,9 +279,9 @@ fn query(params: &Params<'_>) -> Result<Query> {
     };
     let name = names::config(params);
     // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
-    Name {
+    RawConfigName {
         namespace: name.namespace,
-        ..Name::default()
+        ..RawConfigName::default()
     }
     .check_characters()?;
     let text = |name: &str| params.get(name).unwrap_or_default();
@@ -311,18 +315,23 @@ fn read(call: Call<'_>) -> Result<HandlerOutput> {
         }
         Err(error) => return Err(error),
     };
-    reading::read(&call, key, reading::ConfigRenderer::InJson(show_to_client))
+    reading::read(&call, key, reading::ConfigRenderer::InJson(render_for_client))
 }
 
-fn show_to_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
+fn render_for_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
         // Status 200 as recorded from Nacos, so that no proxy replaces the response with its own error page.
-        return Ok(coded(StatusCode::OK, 20_004, "resource not found", Value::Null));
+        return Ok(with_result_code(
+            StatusCode::OK,
+            20_004,
+            "resource not found",
+            Value::Null,
+        ));
     };
-    let fields = ReadJson::from(&reading);
+    let fields = ConfigQueryJson::from(&reading);
     match json {
-        Some(json) => Dialect::V3.reply_with(fields, "content", &json),
-        None => Ok(Dialect::V3.reply(ReadJson {
+        Some(json) => Dialect::V3.reply_with_field(fields, "content", &json),
+        None => Ok(Dialect::V3.reply(ConfigQueryJson {
             content: Some(String::from_utf8_lossy(reading.content())),
             ..fields
         })),
@@ -332,7 +341,7 @@ fn show_to_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> R
 /// `ConfigQueryResponse`, which SDKs also get over gRPC.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ReadJson<'a> {
+struct ConfigQueryJson<'a> {
     result_code: u16,
     error_code: u16,
     message: Option<()>,
@@ -349,9 +358,9 @@ struct ReadJson<'a> {
     success: bool,
 }
 
-impl<'a> From<&'a ServedVersion> for ReadJson<'a> {
-    fn from(reading: &'a ServedVersion) -> ReadJson<'a> {
-        let read = |key, kind: ConfigType, md5, modified_ms| ReadJson {
+impl<'a> From<&'a ServedVersion> for ConfigQueryJson<'a> {
+    fn from(reading: &'a ServedVersion) -> ConfigQueryJson<'a> {
+        let read = |key, kind: ConfigType, md5, modified_ms| ConfigQueryJson {
             result_code: 200,
             error_code: 0,
             message: None,
@@ -374,11 +383,11 @@ impl<'a> From<&'a ServedVersion> for ReadJson<'a> {
                 let (key, md5) = (&*entry.attributes.encrypted_data_key, entry.md5_hex.as_str());
                 read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
-            ServedVersion::Matched(gray) => ReadJson {
+            ServedVersion::Matched(gray) => ConfigQueryJson {
                 beta: gray.rule.kind == RuleKind::Beta,
                 ..variant(gray)
             },
-            ServedVersion::Tag(gray, tag) => ReadJson {
+            ServedVersion::Tag(gray, tag) => ConfigQueryJson {
                 tag: Some(tag),
                 ..variant(gray)
             },

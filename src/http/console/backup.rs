@@ -13,18 +13,18 @@ use crate::http::reply::{self, Reply, TEXT};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::backup::{BackupResults, BackupScope};
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::clock;
 use engine::error::Result;
 
 /// Header with the maximum size of the response, so that the client can check for free space first.
-const BYTES_MAX: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
+const BYTES_MAX_HEADER: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/backup"  Users Nothing V3    backup;
     Get "/v3/console/rnacos/backups" Users Nothing V3    scheduled_backups;
-    Get "/rnacos/backup"             Open  Nothing Plain with_token;
+    Get "/rnacos/backup"             Open  Nothing Plain download_with_token;
 };
 
 /// The entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also omits users, their
@@ -42,25 +42,25 @@ fn download(call: &Call<'_>, scope: BackupScope) -> HandlerOutput {
     let (user, from) = (call.who.name(), guard::address(call.request));
     tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
     let services = Arc::clone(call.services);
-    HandlerOutput::later(async move { Ok(file(services, scope).await) })
+    HandlerOutput::deferred(async move { Ok(backup_file_reply(services, scope).await) })
 }
 
-async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
-    let is_current = services.operation.backups.is_current().await;
-    let made = date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
+async fn backup_file_reply(services: Arc<Services>, scope: BackupScope) -> Reply {
+    let is_current = services.operation.backups.is_node_up_to_date().await;
+    let made = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!(
         "attachment;filename=rnacos-{}-{made}.backup",
         services.node.cluster_name()
     );
     let bytes_max = services.operation.backups.bytes_max();
-    let content = Content::written(move |writer| {
+    let content = Content::from_writer(move |writer| {
         let made = services.operation.backups.write(is_current, scope, writer);
         made.inspect_err(|error| tracing::warn!(%error, "backup download was aborted"))
     });
     let mut reply = Response::new(content);
     let headers = reply.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-    headers.insert(BYTES_MAX, HeaderValue::from(bytes_max));
+    headers.insert(BYTES_MAX_HEADER, HeaderValue::from(bytes_max));
     if let Ok(name) = HeaderValue::try_from(name) {
         headers.insert(CONTENT_DISPOSITION, name);
     }
@@ -89,20 +89,25 @@ struct BackupPlanJson {
 
 /// Settings and results of automatic backups of this node.
 fn scheduled_backups(call: Call<'_>) -> Result<HandlerOutput> {
-    let plan = call.services.operation.backups.plan().map(|plan| BackupPlanJson {
-        dir: plan.dir.display().to_string(),
-        every_ms: plan.every.as_millis() as u64,
-        keep: plan.keep,
-    });
+    let plan = call
+        .services
+        .operation
+        .backups
+        .schedule()
+        .map(|plan| BackupPlanJson {
+            dir: plan.dir.display().to_string(),
+            every_ms: plan.every.as_millis() as u64,
+            keep: plan.keep,
+        });
     let last = call.services.operation.backups.results();
     let node = call.services.node.id();
     call.reply(ScheduledBackupsJson { node, plan, last })
 }
 
 /// Downloads a backup through the r-nacos route. `token` must equal the backup token in the settings.
-fn with_token(call: Call<'_>) -> Result<HandlerOutput> {
+fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
     let given = call.params.get("token").unwrap_or_default();
-    if !call.services.operation.backups.accepts(given) {
+    if !call.services.operation.backups.is_valid_token(given) {
         let why = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
         return Ok(HandlerOutput::Ready(reply::reply(
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -112,7 +117,7 @@ fn with_token(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let scope = BackupScope {
         users: true,
-        secrets: call.services.operation.backups.with_secrets(),
+        secrets: call.services.operation.backups.includes_secrets(),
     };
     Ok(download(&call, scope))
 }

@@ -17,26 +17,26 @@ pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/console/rnacos/leader"  OperatorWrite Nothing V3 transfer_leadership;
     Get    "/v3/console/rnacos/trends"  Operator      Nothing V3 trends;
     Get    "/v3/console/rnacos/clients" Operator      Nothing V3 clients;
-    Get    "/v3/console/rnacos/clients/busiest" Operator Nothing V3 busiest;
+    Get    "/v3/console/rnacos/clients/busiest" Operator Nothing V3 busiest_clients;
 };
 
 fn members(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.cluster.members().await) })
+    call.reply_async(async move { Ok(services.cluster.members().await) })
 }
 
-fn node(params: &Params<'_>) -> Result<u64> {
+fn node_id_param(params: &Params<'_>) -> Result<u64> {
     form::number(params.required("node")?, "long")
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let (node, services) = (node(&call.params)?, Arc::clone(call.services));
-    call.done_after(async move { services.cluster.remove_member(node).await }, true)
+    let (node, services) = (node_id_param(&call.params)?, Arc::clone(call.services));
+    call.await_and_reply_success(async move { services.cluster.remove_member(node).await }, true)
 }
 
 fn transfer_leadership(call: Call<'_>) -> Result<HandlerOutput> {
-    let (node, services) = (node(&call.params)?, Arc::clone(call.services));
-    call.done_after(
+    let (node, services) = (node_id_param(&call.params)?, Arc::clone(call.services));
+    call.await_and_reply_success(
         async move { services.cluster.transfer_leadership(node).await },
         true,
     )
@@ -54,7 +54,7 @@ fn trends(call: Call<'_>) -> Result<HandlerOutput> {
         }
     };
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.cluster.cluster_trends(day).await) })
+    call.reply_async(async move { Ok(services.cluster.cluster_trends(day).await) })
 }
 
 /// The clients of all nodes.
@@ -79,7 +79,7 @@ pub(super) struct ConnectionJson {
 fn clients(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.get("part").map(str::trim).unwrap_or_default();
     let (part, services) = (part.to_owned(), Arc::clone(call.services));
-    call.reply_later(async move {
+    call.reply_async(async move {
         let (clients, silent) = services.clients.cluster_clients(&part).await;
         let clients = clients
             .into_iter()
@@ -92,7 +92,7 @@ fn clients(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Clients that caused the most work on any node during the last minutes.
-fn busiest(call: Call<'_>) -> Result<HandlerOutput> {
+fn busiest_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.clients.cluster_busiest().await) })
+    call.reply_async(async move { Ok(services.clients.cluster_busiest_clients().await) })
 }

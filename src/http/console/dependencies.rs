@@ -10,8 +10,8 @@ use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::page_v3;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::clients::processes::Process;
-use crate::service::dependencies::{Callers, ServiceDependencies};
+use crate::service::clients::processes::ClientProcess;
+use crate::service::dependencies::{CallerGroup, ServiceDependencies};
 use domain::access::{Kind, VisibilityFilter};
 use domain::model::ServiceKey;
 use domain::naming::ServiceCounts;
@@ -22,18 +22,18 @@ const CONNECTIONS_MAX: usize = 100;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 neighbours;
+    Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 service_dependencies;
     Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 all_processes;
 };
 
-fn neighbours(call: Call<'_>) -> Result<HandlerOutput> {
+fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let naming = call.visible(Kind::Naming, None)?;
+    let naming = call.visibility_filter(Kind::Naming, None)?;
     // A user who may not read any config still sees the services.
     let config = call
-        .visible(Kind::Config, None)
+        .visibility_filter(Kind::Config, None)
         .unwrap_or_else(|_| VisibilityFilter::nothing());
-    call.reply_searching(move |services| {
+    call.reply_expensive_read(move |services| {
         let found = services.service_dependencies(&service, &naming, &config);
         Ok(dependencies_json(
             tokio::runtime::Handle::current().block_on(found),
@@ -80,15 +80,15 @@ struct CalledServiceJson {
 fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {
     DependenciesJson {
         caller_count: found.caller_count,
-        callers: found.callers.into_iter().map(callers).collect(),
-        called: found.called.iter().map(called).collect(),
+        callers: found.callers.into_iter().map(callers_json).collect(),
+        called: found.called.iter().map(called_service_json).collect(),
         configs: found.configs.iter().map(Into::into).collect(),
         is_certain: found.is_certain,
         silent: found.silent,
     }
 }
 
-fn callers(callers: Callers) -> CallersJson {
+fn callers_json(callers: CallerGroup) -> CallersJson {
     CallersJson {
         services: callers.services.iter().map(Into::into).collect(),
         application: callers.application,
@@ -99,7 +99,7 @@ fn callers(callers: Callers) -> CallersJson {
     }
 }
 
-fn called((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServiceJson {
+fn called_service_json((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServiceJson {
     CalledServiceJson {
         key: key.into(),
         instances: tally.instances,
@@ -143,7 +143,7 @@ fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let (part, id, page) = (text("part"), text("id"), page_v3(&call.params)?);
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let (mut all, silent) = services.clients.processes(&part).await;
         if !id.is_empty() {
             all.retain(|process| process.connections.iter().any(|(_, client)| client.id == id));
@@ -153,12 +153,12 @@ fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(ProcessPageJson {
             silent,
             total_count,
-            processes: shown.map(process).collect(),
+            processes: shown.map(process_json).collect(),
         })
     })
 }
 
-fn process(process: Process) -> ProcessJson {
+fn process_json(process: ClientProcess) -> ProcessJson {
     let connections = process.connections.into_iter().take(CONNECTIONS_MAX);
     ProcessJson {
         ip: process.ip,

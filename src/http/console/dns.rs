@@ -57,9 +57,9 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
         Err(DnsNameError::Taken(owner)) => Some(owner),
         _ => None,
     };
-    let visible = call.rights().readable(Kind::Naming);
+    let visible = call.permissions().visibility_filter_or_empty(Kind::Naming);
     let others = owner.into_iter().chain(&reach.rivals);
-    let is_visible = |other: &&ServiceKey| visible.shows(&Resource::service(other));
+    let is_visible = |other: &&ServiceKey| visible.is_visible(&Resource::service(other));
     let others = others.filter(is_visible);
     call.reply(ServiceDnsJson {
         names: Some(DnsNamesJson {
@@ -69,12 +69,12 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
             is_shadowed: reach.shadowed_by.is_some(),
             shadowed_by: reach.shadowed_by.iter().find(is_visible).map(Into::into),
         }),
-        reason: reach.name.as_ref().err().map(reason),
+        reason: reach.name.as_ref().err().map(dns_name_error_reason),
         others: others.map(Into::into).collect(),
     })
 }
 
-fn reason(why: &DnsNameError) -> &'static str {
+fn dns_name_error_reason(why: &DnsNameError) -> &'static str {
     match why {
         DnsNameError::Namespace => "namespace",
         DnsNameError::Characters => "characters",

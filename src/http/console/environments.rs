@@ -11,20 +11,20 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::config::environments::{
     ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
 };
-use crate::service::search::SearchText;
+use crate::service::search::SearchPattern;
 use domain::access::Kind;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 stages;
+    Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 compare_environments;
 };
 
 /// Maximum total size of the contents in a response, in bytes. Additional cells have no content.
-const TEXT_BYTES_MAX: usize = 4 << 20;
+const CONTENTS_BYTES_MAX: usize = 4 << 20;
 
-const NAMES: [(&str, ContentComparison); 5] = [
+const COMPARISON_NAMES: [(&str, ContentComparison); 5] = [
     ("same", ContentComparison::Same),
     ("differs", ContentComparison::Differs),
     ("missing", ContentComparison::Missing),
@@ -34,12 +34,12 @@ const NAMES: [(&str, ContentComparison); 5] = [
 
 /// Compares the configs of several namespaces. `withText=true` adds the contents of configs that differ between
 /// namespaces.
-fn stages(call: Call<'_>) -> Result<HandlerOutput> {
+fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
     let page = page_v3(&call.params)?;
     let with_text = call.params.flag("withText")?.unwrap_or(false);
     let ids = call.params.elements("namespaces");
     if ids.is_empty() {
-        return Err(Error::missing("namespaces"));
+        return Err(Error::missing_parameter("namespaces"));
     }
     if ids.len() > ENVIRONMENTS_MAX {
         return Err(Error::Invalid(format!(
@@ -50,17 +50,17 @@ fn stages(call: Call<'_>) -> Result<HandlerOutput> {
     let mut namespaces = Vec::with_capacity(ids.len());
     for id in &ids {
         let id = NamespaceId::from(Some(id.as_str()));
-        let visible = call.visible(Kind::Config, Some(&id))?;
+        let visible = call.visibility_filter(Kind::Config, Some(&id))?;
         namespaces.push((id, visible));
     }
     let wanted = EnvironmentFilter {
-        name: SearchText::substring(call.params.get("name").unwrap_or_default())?,
+        name: SearchPattern::substring(call.params.get("name").unwrap_or_default())?,
         is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
-        without_ai: super::find::without_ai(&call.params)?,
+        without_ai: super::find::excludes_ai_configs(&call.params)?,
         agreement: match call.params.get("state").unwrap_or_default() {
             "" => None,
             text => {
-                let known = NAMES.iter().find(|(name, _)| *name == text);
+                let known = COMPARISON_NAMES.iter().find(|(name, _)| *name == text);
                 let (_, agreement) = known.ok_or_else(|| {
                     Error::Invalid(format!(
                         "invalid state '{text}': expected same, differs, missing, unequal or unknown"
@@ -70,9 +70,9 @@ fn stages(call: Call<'_>) -> Result<HandlerOutput> {
             }
         },
     };
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         let found = services.configs.compare_environments(&namespaces, &wanted, page);
-        let room = Cell::new(if with_text { TEXT_BYTES_MAX } else { 0 });
+        let room = Cell::new(if with_text { CONTENTS_BYTES_MAX } else { 0 });
         list.reply(EnvironmentsJson {
             namespaces: namespaces.iter().map(|(id, _)| id.as_public_str()).collect(),
             same: found.same,
@@ -80,7 +80,7 @@ fn stages(call: Call<'_>) -> Result<HandlerOutput> {
             missing: found.missing,
             unequal: found.unequal,
             unknown: found.unknown,
-            configs: PageJson::lazy(&found.page, |row| config(row, &room)),
+            configs: PageJson::lazy(&found.page, |row| config_row_json(row, &room)),
         })
     })
 }
@@ -132,9 +132,9 @@ struct EnvironmentCellJson<'a> {
 }
 
 /// Renders one config row as JSON. `room` is the remaining budget for contents, in bytes.
-fn config<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
+fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
     let agreement = row.comparison();
-    let state = NAMES.iter().find(|(_, one)| *one == agreement);
+    let state = COMPARISON_NAMES.iter().find(|(_, one)| *one == agreement);
     let key = row.first().map(|entry| &entry.key);
     let cells = row.cells.iter().map(|entry| {
         entry.as_ref().map(|entry| {

@@ -27,7 +27,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Content security policy: the page may only run its own scripts and contact its own server, and other sites cannot
 /// embed it in a frame.
-const POLICY: &str =
+const CONTENT_SECURITY_POLICY_VALUE: &str =
     "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'";
 
 /// A file of the web console.
@@ -53,19 +53,19 @@ fn index(call: Call<'_>) -> Result<HandlerOutput> {
             .insert(LOCATION, target.unwrap_or(HeaderValue::from_static("nacos/")));
         return Ok(HandlerOutput::Ready(reply));
     }
-    served("index.html", &call.request.headers, "no-cache")
+    serve_file("index.html", &call.request.headers, "no-cache")
 }
 
 fn asset(call: Call<'_>) -> Result<HandlerOutput> {
     let name = format!("assets/{}", call.request.last_segment()?);
-    served(
+    serve_file(
         &name,
         &call.request.headers,
         "public, max-age=31536000, immutable",
     )
 }
 
-fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<HandlerOutput> {
+fn serve_file(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<HandlerOutput> {
     let file = FILES.iter().find(|file| file.path == path);
     let file = file.ok_or_else(|| Error::NotFound(format!("console file {path} not found")))?;
     let tag = format!("\"{}\"", file.hash);
@@ -85,7 +85,7 @@ fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<Handler
     for (name, value) in [
         (CACHE_CONTROL, kept),
         (VARY, "accept-encoding"),
-        (CONTENT_SECURITY_POLICY, POLICY),
+        (CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY_VALUE),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (X_FRAME_OPTIONS, "DENY"),
         (REFERRER_POLICY, "same-origin"),

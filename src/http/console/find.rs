@@ -8,18 +8,18 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
-use super::lost::WithLost;
+use super::lost::PageWithLostServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::naming::{HealthJson, WithHealth};
+use crate::http::naming::{HealthJson, InstanceWithHealthJson};
 use crate::http::pages::{PageJson, page_v3, window};
-use crate::http::reply::Lazy;
+use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::config::find::{Hit, Line, Order, Search};
 use crate::service::naming::find::{MachineFilter, MachineInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
-use crate::service::search::SearchText;
+use crate::service::search::SearchPattern;
 use domain::access::Kind;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Page};
@@ -28,23 +28,23 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/ai"       Checked    Log      V3 ai;
+    Get "/v3/console/rnacos/ai"       Checked    Log      V3 search_ai_resources;
     Get "/v3/console/rnacos/configs"  ConfigList Log      V3 configs;
     Get "/v3/console/rnacos/services" NamingList Registry V3 services;
     Get "/v3/console/rnacos/machines" NamingList Registry V3 machines;
 };
 
 /// Maximum size of one config's content in search results, in bytes. The console scans each for passwords.
-const TEXT_BYTES_MAX: usize = 256 << 10;
+const HIT_CONTENT_BYTES_MAX: usize = 256 << 10;
 /// Maximum total size of the contents in search results, in bytes. Additional results have no content.
-const TEXTS_BYTES_MAX: usize = 4 << 20;
+const TOTAL_CONTENT_BYTES_MAX: usize = 4 << 20;
 
-fn text(params: &Params<'_>, name: &str) -> String {
+fn trimmed_param(params: &Params<'_>, name: &str) -> String {
     params.get(name).map(str::trim).unwrap_or_default().to_owned()
 }
 
 /// The namespace in the request; `None` for all.
-pub(super) fn one_namespace(params: &Params<'_>) -> Option<NamespaceId> {
+pub(super) fn optional_namespace(params: &Params<'_>) -> Option<NamespaceId> {
     let id = params
         .get("namespaceId")
         .map(str::trim)
@@ -53,7 +53,7 @@ pub(super) fn one_namespace(params: &Params<'_>) -> Option<NamespaceId> {
 }
 
 /// Whether a list omits the configs that store MCP servers and agents.
-pub(super) fn without_ai(params: &Params<'_>) -> Result<bool> {
+pub(super) fn excludes_ai_configs(params: &Params<'_>) -> Result<bool> {
     Ok(params.flag("withoutAi")?.unwrap_or(false))
 }
 
@@ -73,17 +73,17 @@ pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<N
 /// show whether it is part of a password.
 fn configs(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
-    let one = one_namespace(params);
-    let visible = call.visible(Kind::Config, one.as_ref())?;
+    let one = optional_namespace(params);
+    let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
     let with_text = params.flag("withText")?.unwrap_or(false);
     let search = Search {
-        name: SearchText::substring(&text(params, "name"))?,
-        content: SearchText::substring(&text(params, "content"))?,
-        group: text(params, "groupName"),
-        tag: text(params, "tag"),
+        name: SearchPattern::substring(&trimmed_param(params, "name"))?,
+        content: SearchPattern::substring(&trimmed_param(params, "content"))?,
+        group: trimmed_param(params, "groupName"),
+        tag: trimmed_param(params, "tag"),
         kinds: params.elements("type"),
-        without_ai: without_ai(params)?,
-        order: match &*text(params, "order") {
+        without_ai: excludes_ai_configs(params)?,
+        order: match &*trimmed_param(params, "order") {
             "" | "changed" => Order::Changed,
             "name" => Order::Name,
             other => {
@@ -93,12 +93,12 @@ fn configs(call: Call<'_>) -> Result<HandlerOutput> {
             }
         },
     };
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         let found = services
             .configs
             .find_configs(&namespaces(services, one), &search, page, &visible)?;
-        let room = Cell::new(if with_text { TEXTS_BYTES_MAX } else { 0 });
-        list.reply(PageJson::lazy(&found, |hit| config(hit, &room)))
+        let room = Cell::new(if with_text { TOTAL_CONTENT_BYTES_MAX } else { 0 });
+        list.reply(PageJson::lazy(&found, |hit| config_hit_json(hit, &room)))
     })
 }
 
@@ -127,9 +127,9 @@ pub(super) struct FoundConfigJson<'a> {
 }
 
 /// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
-fn config<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
+fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
     let (entry, key) = (&hit.entry, &hit.entry.key);
-    let fits = hit.line.is_some() && entry.content.len() <= room.get().min(TEXT_BYTES_MAX);
+    let fits = hit.line.is_some() && entry.content.len() <= room.get().min(HIT_CONTENT_BYTES_MAX);
     let content = fits.then(|| {
         room.set(room.get() - entry.content.len());
         String::from_utf8_lossy(&entry.content)
@@ -152,13 +152,13 @@ fn config<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
 }
 
 /// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
-fn ai(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let (one, name) = (
-        one_namespace(params),
-        SearchText::substring(&text(params, "name"))?,
+        optional_namespace(params),
+        SearchPattern::substring(&trimmed_param(params, "name"))?,
     );
-    let kinds = match &*text(params, "kind") {
+    let kinds = match &*trimmed_param(params, "kind") {
         "" => vec![
             StoredKind::McpServer,
             StoredKind::Agent,
@@ -175,8 +175,8 @@ fn ai(call: Call<'_>) -> Result<HandlerOutput> {
             )));
         }
     };
-    let visible = call.rights().readable(Kind::Ai);
-    call.reply_listing(move |services, list| {
+    let visible = call.permissions().visibility_filter_or_empty(Kind::Ai);
+    call.reply_with_list(move |services, list| {
         let found = services
             .ai
             .find(&namespaces(services, one), &kinds, &name, &visible);
@@ -186,17 +186,17 @@ fn ai(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
-    let one = one_namespace(params);
-    let visible = call.visible(Kind::Naming, one.as_ref())?;
-    let configs = call.rights().readable(Kind::Config);
+    let one = optional_namespace(params);
+    let visible = call.visibility_filter(Kind::Naming, one.as_ref())?;
+    let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
     let wanted = ServiceFilter {
-        name: text(params, "name"),
-        group: text(params, "groupName"),
-        instance: text(params, "instance"),
+        name: trimmed_param(params, "name"),
+        group: trimmed_param(params, "groupName"),
+        instance: trimmed_param(params, "instance"),
         with_instances: params.get("withInstances") == Some("true"),
         ignores_case: true,
     };
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         let namespaces = namespaces(services, one);
         let found = services
             .naming
@@ -212,7 +212,7 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
                 .list_visible(&visible, &namespaces, wanted.name_predicate());
         let found = PageJson::lazy(&found, |listed| service(services, listed));
         list.reply(SummaryJson {
-            found: WithLost::new(found, &lost, lost_count, &configs),
+            found: PageWithLostServices::new(found, &lost, lost_count, &configs),
             troubled,
             instances,
             out,
@@ -264,25 +264,25 @@ fn service(services: &Services, listed: &ListedService) -> FoundServiceJson {
         clusters: listed.tally.clusters,
         instances: listed.tally.instances,
         healthy: listed.tally.serving,
-        failing: listed.tally.failing(),
+        failing: listed.tally.unhealthy_online_count(),
         out: listed.tally.out,
         is_protected: listed.is_protected(),
-        lacks_dns_name: dns.is_some_and(|dns| dns.is_unreachable(&listed.service)),
+        lacks_dns_name: dns.is_some_and(|dns| dns.has_no_dns_name(&listed.service)),
     }
 }
 
 /// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
 /// instances that were taken offline; the address is then optional.
 fn machines(call: Call<'_>) -> Result<HandlerOutput> {
-    let address = text(&call.params, "address");
+    let address = trimmed_param(&call.params, "address");
     let only_out = call.params.flag("out")?.unwrap_or(false);
     if address.is_empty() && !only_out {
-        return Err(Error::missing("address"));
+        return Err(Error::missing_parameter("address"));
     }
     let is_exact = call.params.flag("exact")?.unwrap_or(false);
-    let visible = call.visible(Kind::Naming, None)?;
+    let visible = call.visibility_filter(Kind::Naming, None)?;
     let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_unrestricted();
-    let listing = call.reply_listing(move |services, list| {
+    let listing = call.reply_with_list(move |services, list| {
         let machines = if is_exact {
             MachineFilter::exact(&address)
         } else {
@@ -293,26 +293,32 @@ fn machines(call: Call<'_>) -> Result<HandlerOutput> {
         } else {
             machines
         };
-        let found = services.naming.registry.instances_at(machines, &visible)?;
+        let found = services
+            .naming
+            .registry
+            .find_machine_instances(machines, &visible)?;
         let keys: Vec<_> = found
             .iter()
             .map(|found| (found.service.clone(), found.endpoint.clone()))
             .collect();
-        let health = Handle::current().block_on(services.naming.health.of(&keys));
+        let health = Handle::current().block_on(services.naming.health.cluster_reports(&keys));
         let now_ms = clock::wall_ms();
-        let site = services.migration.follow.address();
-        let shown = found.iter().zip(&health).map(|(found, report)| WithHealth {
-            instance: instance(found, site.as_deref()),
-            health: HealthJson::of(report, now_ms),
-        });
-        list.reply(Lazy(shown))
+        let site = services.migration.follow.remote_address();
+        let shown = found
+            .iter()
+            .zip(&health)
+            .map(|(found, report)| InstanceWithHealthJson {
+                instance: instance(found, site.as_deref()),
+                health: HealthJson::new(report, now_ms),
+            });
+        list.reply(LazyList(shown))
     });
     match listing? {
-        HandlerOutput::Later(listing) if is_partial => Ok(HandlerOutput::later(async move {
+        HandlerOutput::Later(listing) if is_partial => Ok(HandlerOutput::deferred(async move {
             let mut reply = listing.await?;
             let warning = "only services that you have permission to read are included; the host may have instances in other \
                  namespaces or groups";
-            crate::http::reply::warn(reply.headers_mut(), warning);
+            crate::http::reply::add_warning_header(reply.headers_mut(), warning);
             Ok(reply)
         })),
         answer => Ok(answer),

@@ -16,19 +16,19 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/follow"           Operator      Log V3 status;
-    Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 begin;
+    Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 start_sync;
     Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 control_sync;
-    Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish;
-    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 base;
-    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_base;
-    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_bases;
-    Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 plan;
-    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 remaining;
-    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site;
+    Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish_sync;
+    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_sync_base;
+    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_sync_base;
+    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_sync_bases;
+    Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
+    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 remaining_clients;
+    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site_info;
 };
 
 /// Maximum size of a request that writes the sync base (the state of each item at the last sync).
-const BASE_BYTES_MAX: usize = 4 << 20;
+const SYNC_BASE_BYTES_MAX: usize = 4 << 20;
 
 /// The current sync and its progress; `null` if there is none.
 fn status(call: Call<'_>) -> Result<HandlerOutput> {
@@ -36,9 +36,9 @@ fn status(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Returns the sync base (the state of each item at the last sync), as a list of [`Row`]s.
-fn base(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| {
-        let base = services.migration.follow.base()?;
+        let base = services.migration.follow.sync_base()?;
         Ok(Vec::from_iter(
             base.iter()
                 .map(|it| Row::new(&it.about, Some(it.agreed), it.registry)),
@@ -48,10 +48,10 @@ fn base(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Updates the sync base (the state of each item at the last sync). The body is a JSON list of [`Row`]s, which are
 /// stored or removed.
-fn store_base(call: Call<'_>) -> Result<HandlerOutput> {
-    if call.request.body.len() > BASE_BYTES_MAX {
+fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
+    if call.request.body.len() > SYNC_BASE_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the request body is larger than {BASE_BYTES_MAX} bytes: send the entries in batches"
+            "the request body is larger than {SYNC_BASE_BYTES_MAX} bytes: send the entries in batches"
         )));
     }
     let invalid =
@@ -59,7 +59,7 @@ fn store_base(call: Call<'_>) -> Result<HandlerOutput> {
     let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
     let entries = rows.iter().map(|row| row.parse().map_err(|why| invalid(&why)));
     let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.migration.follow.store_base(entries).await },
         true,
     )
@@ -67,27 +67,37 @@ fn store_base(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Moves the sync base entries of the comma-separated registry IDs in `aliases` to the registry at the address
 /// `source`.
-fn merge_bases(call: Call<'_>) -> Result<HandlerOutput> {
-    let registry = RegistryId::of(call.params.get("source").ok_or(Error::missing("source"))?);
-    let aliases = call.params.get("aliases").ok_or(Error::missing("aliases"))?;
+fn merge_sync_bases(call: Call<'_>) -> Result<HandlerOutput> {
+    let registry = RegistryId::from_address(
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    );
+    let aliases = call
+        .params
+        .get("aliases")
+        .ok_or(Error::missing_parameter("aliases"))?;
     let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
     let aliases =
         aliases.ok_or_else(|| Error::Invalid("aliases contains an invalid registry ID".to_owned()))?;
     let follow = Arc::clone(&call.services.migration.follow);
-    call.done_after(async move { follow.merge_bases(&aliases, registry).await }, true)
+    call.await_and_reply_success(async move { follow.merge_bases(&aliases, registry).await }, true)
 }
 
-/// Previews the initial writes of [`begin`] with the same parameters.
-fn plan(call: Call<'_>) -> Result<HandlerOutput> {
-    let (task, options) = task(&call)?;
+/// Previews the initial writes of [`start_sync`] with the same parameters.
+fn preview_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let (task, options) = parse_sync_task(&call)?;
     let parts = Arc::clone(&call.services.migration.follower);
-    call.reply_later(parts.preview(task, options))
+    call.reply_async(parts.preview(task, options))
 }
 
-fn begin(call: Call<'_>) -> Result<HandlerOutput> {
-    let (task, options) = task(&call)?;
+fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let (task, options) = parse_sync_task(&call)?;
     let (parts, caller) = (Arc::clone(&call.services.migration.follower), call.caller());
-    call.done_after(async move { parts.begin(task, options, &caller).await }, true)
+    call.await_and_reply_success(
+        async move { parts.start_sync(task, options, &caller).await },
+        true,
+    )
 }
 
 /// Parses a sync task. `url` is required. Optional parameters: `remoteUser` and `remotePassword`; `decrypt`; `configs`
@@ -96,11 +106,11 @@ fn begin(call: Call<'_>) -> Result<HandlerOutput> {
 /// `readOnly` (the remote registry is another site, and this cluster gets read-only replicas of the namespaces).
 /// `username` and `password` (version 0.3) are aliases for the remote credentials, and are also used to authenticate
 /// the request.
-fn task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
+fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
     if url.is_empty() {
-        return Err(Error::missing("url"));
+        return Err(Error::missing_parameter("url"));
     }
     let decides = match given("configs") {
         "" | "theirs" => Side::Theirs,
@@ -139,16 +149,19 @@ fn task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
 
 /// `action`: `pause`, `resume`, `confirm` (pending removals) or `dismiss` (contents that lost a conflict).
 fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
-    let action = call.params.get("action").ok_or(Error::missing("action"))?;
+    let action = call
+        .params
+        .get("action")
+        .ok_or(Error::missing_parameter("action"))?;
     let action = action.trim().to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             let follow = &services.migration.follow;
             match &*action {
                 "pause" => follow.set_phase(SyncPhase::Paused, &caller).await,
                 "resume" => follow.set_phase(SyncPhase::Running, &caller).await,
-                "confirm" => follow.confirm(&caller).await,
+                "confirm" => follow.confirm_removals(&caller).await,
                 "dismiss" => follow.dismiss_overwritten().await,
                 other => Err(Error::Invalid(format!(
                     "invalid action {other:?}: expected `pause`, `resume`, `confirm` or `dismiss`"
@@ -160,14 +173,14 @@ fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Returns the information that another site needs before it replicates from this cluster.
-fn site(call: Call<'_>) -> Result<HandlerOutput> {
-    call.reply(call.services.migration.follow.site())
+fn site_info(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply(call.services.migration.follow.site_info())
 }
 
 /// The clients that still use the remote registry.
-fn remaining(call: Call<'_>) -> Result<HandlerOutput> {
+fn remaining_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.migration.follow.remaining_clients().await })
+    call.reply_async(async move { services.migration.follow.remaining_clients().await })
 }
 
 /// The result of a request to end the sync.
@@ -181,10 +194,10 @@ pub(super) struct SyncEndJson {
 
 /// Ends the sync. With `force`, even if clients still use the remote registry, the two sides differ, or the remote
 /// registry does not respond.
-fn finish(call: Call<'_>) -> Result<HandlerOutput> {
+fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
     let force = call.params.flag("force")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         let remaining = match force {
             true => Vec::new(),
             false => services.migration.follow.finish_blockers().await?,

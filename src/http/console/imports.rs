@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::imports::{ImportOptions, ItemImportResult, Source};
+use crate::service::imports::{ImportOptions, ImportSource, ItemImportResult};
 use domain::follow::RegistryId;
 use engine::error::{Error, Result};
 
@@ -20,7 +20,7 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/console/rnacos/import"     Users Leader V3 import;
     Get    "/v3/console/rnacos/import/job" Users Log V3 job;
-    Post   "/v3/console/rnacos/import/job" Users Leader V3 begin;
+    Post   "/v3/console/rnacos/import/job" Users Leader V3 start_import;
     Delete "/v3/console/rnacos/import/job" Users Log V3 cancel;
 };
 
@@ -53,7 +53,7 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
     )?;
     let body = call.request.body.clone();
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
         let items = items.map_err(|error| Error::Internal(error.to_string()))?;
         let items = items.map_err(|error| {
@@ -71,7 +71,7 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(ImportResultsJson {
             results,
             met: importer.satisfied_topics(),
-            stores_base: follow.stores_base(),
+            stores_base: follow.supports_sync_base(),
         })
     })
 }
@@ -98,7 +98,9 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
     Ok(ImportOptions {
         overwrites,
         message: message.to_owned(),
-        registry: source.filter(|source| !source.is_empty()).map(RegistryId::of),
+        registry: source
+            .filter(|source| !source.is_empty())
+            .map(RegistryId::from_address),
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
         caller,
         foreseen: Arc::default(),
@@ -108,30 +110,36 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
 /// The running or most recent import on any node of the cluster; `null` if there was none.
 fn job(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.migration.imports.status().await) })
+    call.reply_async(async move { Ok(services.migration.imports.status().await) })
 }
 
 /// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or an
 /// r-nacos transfer file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as `remoteToken`;
 /// comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
-fn begin(call: Call<'_>) -> Result<HandlerOutput> {
+fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
     let source = source(&call)?;
     let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
     let wanted = ImportFilter::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
-    let wanted = wanted.decrypted(call.params.flag("decrypt")?.unwrap_or(false));
+    let wanted = wanted.with_decryption(call.params.flag("decrypt")?.unwrap_or(false));
     let options = options(&call, &format!("from {source}"), Some(&source.to_string()))?;
     let services = Arc::clone(call.services);
-    let begun = async move { services.migration.imports.begin(source, wanted, options).await };
-    call.done_after(begun, true)
+    let started = async move {
+        services
+            .migration
+            .imports
+            .start_job(source, wanted, options)
+            .await
+    };
+    call.await_and_reply_success(started, true)
 }
 
-fn source(call: &Call<'_>) -> Result<Source> {
+fn source(call: &Call<'_>) -> Result<ImportSource> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let kind = match given("from") {
         "nacos" => Kind::Nacos,
         "r-nacos" => Kind::RNacos,
-        "" => return Err(Error::missing("from")),
+        "" => return Err(Error::missing_parameter("from")),
         other => {
             let why = format!("invalid value {other:?} for from: expected `nacos` or `r-nacos`");
             return Err(Error::Invalid(why));
@@ -141,13 +149,13 @@ fn source(call: &Call<'_>) -> Result<Source> {
     if url.is_empty() && kind == Kind::RNacos {
         let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
         match (large, call.request.file()?) {
-            (Some(upload), _) => return Ok(Source::file(upload)),
-            (None, Some(file)) if !file.is_empty() => return Ok(Source::file(Cursor::new(file))),
+            (Some(upload), _) => return Ok(ImportSource::from_file(upload)),
+            (None, Some(file)) if !file.is_empty() => return Ok(ImportSource::from_file(Cursor::new(file))),
             _ => {}
         }
     }
     if url.is_empty() {
-        return Err(Error::missing("url"));
+        return Err(Error::missing_parameter("url"));
     }
     if url.len() > URL_BYTES_MAX {
         let why = format!("the URL is longer than {URL_BYTES_MAX} bytes");
@@ -155,10 +163,12 @@ fn source(call: &Call<'_>) -> Result<Source> {
     }
     let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
     let source = match (given("remoteToken"), given("remoteUser")) {
-        ("", "") => Source::running(url, Credentials::None, kind),
-        ("", user) => Source::running(url, Credentials::Password(user.to_owned(), vec![password]), kind),
-        (token, _) if kind == Kind::RNacos => Source::backup(url, token.to_owned()),
-        (token, _) => Source::running(url, Credentials::Token(token.to_owned()), kind),
+        ("", "") => ImportSource::from_server(url, Credentials::None, kind),
+        ("", user) => {
+            ImportSource::from_server(url, Credentials::Password(user.to_owned(), vec![password]), kind)
+        }
+        (token, _) if kind == Kind::RNacos => ImportSource::from_backup_endpoint(url, token.to_owned()),
+        (token, _) => ImportSource::from_server(url, Credentials::Token(token.to_owned()), kind),
     };
     source.map_err(|error| Error::Invalid(error.to_string()))
 }
@@ -166,7 +176,7 @@ fn source(call: &Call<'_>) -> Result<Source> {
 /// Cancels the import. Data that was already written is kept.
 fn cancel(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services.migration.imports.cancel().await;
             Ok(())

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::warn;
+use crate::http::reply::add_warning_header;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::limits::Limit;
 use engine::clock;
@@ -66,13 +66,13 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };
     let (services, caller, dialect) = (Arc::clone(call.services), call.caller(), call.route.dialect);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let limits = &services.clients.limits;
         let warning = limits.warning(&limit);
         let number = limits.add(limit, &caller).await?;
         let mut reply = dialect.reply(CreatedLimitJson { number });
         if let Some(warning) = warning {
-            warn(reply.headers_mut(), warning);
+            add_warning_header(reply.headers_mut(), warning);
         }
         Ok(reply)
     }))
@@ -81,7 +81,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     let number = form::number(call.params.required("number")?, "int")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.clients.limits.remove(number, &caller).await },
         true,
     )

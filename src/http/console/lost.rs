@@ -7,15 +7,15 @@ use serde::Serialize;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lost::{Loss, LossResolution, LostService};
+use crate::service::naming::lost::{LossResolution, LostService, ServiceLoss};
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 losses;
-    Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss;
+    Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 list_service_losses;
+    Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss_lost_service;
     Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_retained_instances;
 };
 
@@ -23,7 +23,7 @@ pub(super) static ROWS: &[Route] = rows! {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub(super) struct WithLost<Services> {
+pub(super) struct PageWithLostServices<Services> {
     #[serde(flatten)]
     found: Services,
     lost: Vec<LostServiceJson>,
@@ -31,16 +31,16 @@ pub(super) struct WithLost<Services> {
     lost_count: usize,
 }
 
-impl<Services> WithLost<Services> {
+impl<Services> PageWithLostServices<Services> {
     pub(super) fn new(
         found: Services,
         lost: &[LostService],
         lost_count: usize,
         configs: &VisibilityFilter,
-    ) -> WithLost<Services> {
-        WithLost {
+    ) -> PageWithLostServices<Services> {
+        PageWithLostServices {
             found,
-            lost: lost.iter().map(|lost| lost_json(lost, configs)).collect(),
+            lost: lost.iter().map(|lost| lost_service_json(lost, configs)).collect(),
             lost_count,
         }
     }
@@ -74,49 +74,58 @@ pub(super) struct LossJson {
     is_dismissed: Option<bool>,
 }
 
-fn lost_json(lost: &LostService, configs: &VisibilityFilter) -> LostServiceJson {
+fn lost_service_json(lost: &LostService, configs: &VisibilityFilter) -> LostServiceJson {
     let read = lost
         .configs
         .iter()
-        .filter(|key| configs.shows(&Resource::config(key)));
+        .filter(|key| configs.is_visible(&Resource::config(key)));
     LostServiceJson {
         key: (&lost.service).into(),
         at_ms: lost.at_ms,
         subscribers: lost.subscribers.unwrap_or_default(),
-        last_address: address::join(&lost.last.ip, lost.last.port),
+        last_address: address::join_host_port(&lost.last.ip, lost.last.port),
         configs: read.map(Into::into).collect(),
     }
 }
 
 /// Lists the periods since `fromMs` in which a service had lost all instances, including those that have ended.
-fn losses(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_service_losses(call: Call<'_>) -> Result<HandlerOutput> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
-    let visible = call.visible(Kind::Naming, None)?;
-    let all = call.services.naming.subscribers.lost.since(from_ms, &visible);
-    let configs = call.rights().readable(Kind::Config);
-    call.reply(all.iter().map(|one| loss(one, &configs)).collect::<Vec<_>>())
+    let visible = call.visibility_filter(Kind::Naming, None)?;
+    let all = call
+        .services
+        .naming
+        .subscribers
+        .lost
+        .losses_since(from_ms, &visible);
+    let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
+    call.reply(
+        all.iter()
+            .map(|one| service_loss_json(one, &configs))
+            .collect::<Vec<_>>(),
+    )
 }
 
-fn loss(loss: &Loss, configs: &VisibilityFilter) -> LossJson {
+fn service_loss_json(loss: &ServiceLoss, configs: &VisibilityFilter) -> LossJson {
     LossJson {
-        lost: lost_json(&loss.lost, configs),
+        lost: lost_service_json(&loss.lost, configs),
         end_ms: loss.end.map(|(end_ms, _)| end_ms),
         is_dismissed: loss.end.map(|(_, how)| how == LossResolution::Dismissed),
     }
 }
 
 /// Dismisses the alert for a lost service after a user has acknowledged it.
-fn dismiss(call: Call<'_>) -> Result<HandlerOutput> {
+fn dismiss_lost_service(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, services) = (call.service()?, Arc::clone(call.services));
     let dismissed = async move {
         services.naming.subscribers.dismiss_lost(&service).await;
         Ok(())
     };
-    call.done_after(dismissed, "ok")
+    call.await_and_reply_success(dismissed, "ok")
 }
 
 /// Removes the instances that are retained because their proxy has failed, and returns their number.
 fn drop_retained_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let proxied = Arc::clone(&call.services.naming.proxied);
-    call.reply_later(async move { Ok(proxied.drop_kept_cluster_wide().await) })
+    call.reply_async(async move { Ok(proxied.drop_retained_instances_cluster_wide().await) })
 }

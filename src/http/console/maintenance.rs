@@ -13,13 +13,13 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Put "/v3/console/rnacos/instances" Checked Leader   V3 enable;
+    Put "/v3/console/rnacos/instances" Checked Leader   V3 set_instances_enabled;
 };
 
 /// Maximum number of instances in a request. A machine search returns at most the same number.
 const INSTANCES_MAX: usize = 1_000;
 /// Maximum time for which instances can be disabled, in seconds: a month.
-const SECONDS_MAX: i64 = 31 * 86_400;
+const OFFLINE_SECONDS_MAX: i64 = 31 * 86_400;
 
 /// An instance as returned by the search for a machine. Other fields are ignored.
 #[derive(Debug, Deserialize)]
@@ -46,7 +46,7 @@ pub(super) struct UpdatedInstancesJson {
 
 /// Enables or disables instances. Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the
 /// change expires.
-fn enable(call: Call<'_>) -> Result<HandlerOutput> {
+fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
     let given = |name| {
         call.params
             .get(name)
@@ -57,8 +57,11 @@ fn enable(call: Call<'_>) -> Result<HandlerOutput> {
         kind,
         text: text.to_owned(),
     };
-    let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
-    let named = given("instances").ok_or(Error::missing("instances"))?;
+    let enabled = call
+        .params
+        .flag("enabled")?
+        .ok_or(Error::missing_parameter("enabled"))?;
+    let named = given("instances").ok_or(Error::missing_parameter("instances"))?;
     let named: Vec<InstanceRefJson> = serde_json::from_str(named)
         .map_err(|error| Error::Invalid(format!("instances must be a JSON array of instances: {error}")))?;
     if named.len() > INSTANCES_MAX {
@@ -69,20 +72,20 @@ fn enable(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let seconds = given("seconds").map(|text| text.parse::<i64>().map_err(|_| unreadable("long", text)));
     let seconds = seconds.transpose()?;
-    if seconds.is_some_and(|seconds| enabled || !(1..=SECONDS_MAX).contains(&seconds)) {
+    if seconds.is_some_and(|seconds| enabled || !(1..=OFFLINE_SECONDS_MAX).contains(&seconds)) {
         return Err(Error::Invalid(format!(
-            "seconds must be from 1 to {SECONDS_MAX}, and is only valid when taking instances offline"
+            "seconds must be from 1 to {OFFLINE_SECONDS_MAX}, and is only valid when taking instances offline"
         )));
     }
     let chosen = named.into_iter().map(|one| {
         let namespace = NamespaceId::from(Some(&*one.namespace_id));
         let service = ServiceKey::new(&namespace, &one.group_name, &one.service_name);
-        call.permit(&Resource::service(&service), Action::Write)?;
+        call.check_permission(&Resource::service(&service), Action::Write)?;
         Ok((service, Endpoint::new(&one.ip, one.port, &one.cluster_name)))
     });
     let chosen: Vec<_> = chosen.collect::<Result<_>>()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         let until_ms = seconds.map(|seconds| clock::wall_ms() + seconds * 1_000);
         let count = services
             .naming

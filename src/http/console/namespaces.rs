@@ -15,17 +15,17 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/namespaces" Checked Log V3 list;
-    Put "/v3/console/rnacos/namespaces" Checked Leader V3 change;
+    Put "/v3/console/rnacos/namespaces" Checked Leader V3 update_namespace_settings;
 };
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let rights = call.rights();
+    let rights = call.permissions();
     call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
 }
 
 /// Changes the settings of a namespace. `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON
 /// lists of config keys to add to or remove from the expected differences between namespaces.
-fn change(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_namespace_settings(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let name = names::config(params);
     name.check_characters()?;
@@ -39,7 +39,7 @@ fn change(call: Call<'_>) -> Result<HandlerOutput> {
         .into_iter()
         .all(|name| params.get(name).is_none())
     {
-        return Err(Error::missing("colour, allow or forbid"));
+        return Err(Error::missing_parameter("colour, allow or forbid"));
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let changed = async move {
@@ -47,7 +47,7 @@ fn change(call: Call<'_>) -> Result<HandlerOutput> {
             .change_namespace_settings(&caller, &namespace, &change)
             .await
     };
-    call.done_after(changed, true)
+    call.await_and_reply_success(changed, true)
 }
 
 fn colour(name: &str) -> Result<Option<Colour>> {

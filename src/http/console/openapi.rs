@@ -14,14 +14,14 @@ use super::find::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJ
 use super::follow::SyncEndJson;
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::lost::{LossJson, WithLost};
+use super::lost::{LossJson, PageWithLostServices};
 use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
-    ComparedJson, ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NotifiedListenersJson,
+    ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };
 use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
-use crate::http::naming::WithHealth;
+use crate::http::naming::InstanceWithHealthJson;
 use crate::http::openapi::{
     Encoded, NAMESPACE, Operation, PAGE, Parameter, Response, data, operations, parameters,
 };
@@ -33,11 +33,13 @@ use crate::service::cluster::trends::NodeTrend;
 use crate::service::config::delivery_status::ClusterDeliveryStatus;
 use crate::service::config::preview::GrayRuleMatches;
 use crate::service::follow::finish::RemainingClient;
-use crate::service::follow::{Preview, Site, Status};
+use crate::service::follow::{Preview, SiteInfo, SyncStatus};
 use crate::service::imports::JobStatus;
 use crate::service::namespace::settings::NamespaceSettingsView;
 use crate::service::naming::service_stats::ServiceStats;
-use crate::service::webhooks::{Attempt, Filter, Format, HookStatus, Language, ReceiverResponse};
+use crate::service::webhooks::{
+    DeliveryAttempt, Format, HookStatus, Language, ReceiverResponse, WebhookFilter,
+};
 use domain::kinds::StoredKind;
 
 type Page<T> = PageJson<Vec<T>>;
@@ -82,7 +84,7 @@ const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
     Optional "secret": String, "The key for signatures.";
     Optional "form": Format, "The format of messages.";
     Optional "language": Language, "The language of chat messages.";
-    Optional "filter": Encoded<Filter>, "A JSON object that selects the events.";
+    Optional "filter": Encoded<WebhookFilter>, "A JSON object that selects the events.";
     Optional "on": bool, "Whether the webhook is enabled.";
 };
 
@@ -149,7 +151,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/configs/compared" compareNamespaces [PAGE] {
         Required "from": String, "The source namespace.";
         Required "to": String, "The target namespace.";
-    } => data::<ComparedJson<Page<ConfigDifferenceJson<'_>>>>();
+    } => data::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
 
     /// Lists the configs of several namespaces side by side.
     Get "/v3/console/rnacos/configs/stages" compareEnvironments [WITHOUT_AI, PAGE] {
@@ -206,7 +208,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "groupName": String, "Filters by group.";
         Optional "instance": String, "Filters by the address of an instance.";
         Optional "withInstances": String, "`true` omits services without instances.";
-    } => data::<SummaryJson<WithLost<Page<FoundServiceJson>>>>();
+    } => data::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
 
     /// Returns the number of subscribers and the start of failures for each of the given services.
     Get "/v3/console/rnacos/services/notes" getServiceStats {
@@ -236,7 +238,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "exact": bool, "Whether the address must be complete.";
         Optional "out": bool, "Only instances that were taken offline.";
         Optional "warn": bool, "Adds the header `x-rnacos-warning` if the user may not read all services.";
-    } => data::<Vec<WithHealth<'_, FoundInstanceJson<'_>>>>();
+    } => data::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
 
     /// Takes instances offline, or brings them online.
     Put "/v3/console/rnacos/instances" setInstancesEnabled {
@@ -327,7 +329,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK] => data::<bool>();
 
     /// Lists the recent delivery attempts of a webhook.
-    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => data::<Vec<Attempt>>();
+    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => data::<Vec<DeliveryAttempt>>();
 
     /// Resumes deliveries after the server has stopped retrying.
     Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK] {
@@ -363,7 +365,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Delete "/v3/console/rnacos/import/job" cancelImportJob => data::<bool>();
 
     /// Returns the sync with a remote registry and its progress, or null if there is none.
-    Get "/v3/console/rnacos/follow" getSync => data::<Option<Status>>();
+    Get "/v3/console/rnacos/follow" getSync => data::<Option<SyncStatus>>();
 
     /// Starts a sync with a remote registry.
     Post "/v3/console/rnacos/follow" startSync [SYNC] => data::<bool>();
@@ -385,7 +387,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/follow/remaining" listRemainingClients => data::<Vec<RemainingClient>>();
 
     /// Returns what another site needs before it copies from this one.
-    Get "/v3/console/rnacos/follow/site" getSite => data::<Site>();
+    Get "/v3/console/rnacos/follow/site" getSite => data::<SiteInfo>();
 
     /// Returns the sync base.
     Get "/v3/console/rnacos/follow/base" getSyncBase => data::<Vec<Row>>();

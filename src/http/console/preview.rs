@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::find::{namespaces, one_namespace, without_ai};
+use super::find::{excludes_ai_configs, namespaces, optional_namespace};
 use super::keys::ConfigKeyJson;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::preview::Difference;
+use crate::service::config::preview::ConfigDifference;
 use domain::access::{Action, Kind, Resource};
-use domain::ai::owner::is_storage;
-use domain::config::{Entry, History};
+use domain::ai::owner::is_internal_ai_config;
+use domain::config::{ConfigHistoryRow, Entry};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
@@ -23,33 +23,35 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 listeners;
     Post "/v3/admin/cs/config/rights"           Checked    Log     V3 denied_writes;
-    Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compared;
-    Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 deleted;
+    Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;
+    Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 list_deleted_configs;
     Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 listeners;
-    Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify;
-    Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 reach;
-    Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 rights;
+    Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify_outdated_listeners;
+    Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 matching_gray_clients;
+    Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 config_permissions;
 };
 
-fn required<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
+fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
     let given = params.get(name).map(str::trim).filter(|text| !text.is_empty());
-    given.ok_or(Error::missing(name))
+    given.ok_or(Error::missing_parameter(name))
 }
 
-fn compared(call: Call<'_>) -> Result<HandlerOutput> {
+fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
     let page = page_v3(&call.params)?;
-    let from = NamespaceId::from(Some(required(&call.params, "from")?));
-    let to = NamespaceId::from(Some(required(&call.params, "to")?));
+    let from = NamespaceId::from(Some(required_param(&call.params, "from")?));
+    let to = NamespaceId::from(Some(required_param(&call.params, "to")?));
     let (seen_from, seen_to) = (
-        call.visible(Kind::Config, Some(&from))?,
-        call.visible(Kind::Config, Some(&to))?,
+        call.visibility_filter(Kind::Config, Some(&from))?,
+        call.visibility_filter(Kind::Config, Some(&to))?,
     );
-    call.reply_listing(move |services, list| {
-        let (all, equal) = services.configs.compare(&from, &seen_from, &to, &seen_to);
+    call.reply_with_list(move |services, list| {
+        let (all, equal) = services
+            .configs
+            .compare_namespaces(&from, &seen_from, &to, &seen_to);
         let differing = page.paginate(all);
-        list.reply(ComparedJson {
+        list.reply(NamespaceDiffJson {
             equal,
-            differing: PageJson::lazy(&differing, difference),
+            differing: PageJson::lazy(&differing, diff_json),
         })
     })
 }
@@ -60,7 +62,7 @@ fn compared(call: Call<'_>) -> Result<HandlerOutput> {
     derive(schemars::JsonSchema),
     schemars(rename = "NamespaceComparison")
 )]
-pub(super) struct ComparedJson<Items> {
+pub(super) struct NamespaceDiffJson<Items> {
     equal: usize,
     differing: Items,
 }
@@ -85,7 +87,7 @@ struct ComparedVersionJson {
     modified_ms: i64,
 }
 
-fn difference(found: &Difference) -> ConfigDifferenceJson<'_> {
+fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
     let side = |entry: &Option<Arc<Entry>>| {
         entry.as_ref().map(|entry| ComparedVersionJson {
             id: entry.id.0.to_string(),
@@ -101,19 +103,19 @@ fn difference(found: &Difference) -> ConfigDifferenceJson<'_> {
     }
 }
 
-fn deleted(call: Call<'_>) -> Result<HandlerOutput> {
-    let (page, one) = (page_v3(&call.params)?, one_namespace(&call.params));
+fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let (page, one) = (page_v3(&call.params)?, optional_namespace(&call.params));
     let (visible, without_ai) = (
-        call.visible(Kind::Config, one.as_ref())?,
-        without_ai(&call.params)?,
+        call.visibility_filter(Kind::Config, one.as_ref())?,
+        excludes_ai_configs(&call.params)?,
     );
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         let mut all = services
             .configs
             .deleted_configs(&namespaces(services, one), &visible)?;
-        all.retain(|row| !(without_ai && is_storage(row.key.group(), &row.attributes)));
+        all.retain(|row| !(without_ai && is_internal_ai_config(row.key.group(), &row.attributes)));
         let deleted = page.paginate(all);
-        list.reply(PageJson::lazy(&deleted, end))
+        list.reply(PageJson::lazy(&deleted, deleted_config_json))
     })
 }
 
@@ -128,7 +130,7 @@ pub(super) struct DeletedConfigJson<'a> {
     user: &'a str,
 }
 
-fn end(row: &History) -> DeletedConfigJson<'_> {
+fn deleted_config_json(row: &ConfigHistoryRow) -> DeletedConfigJson<'_> {
     DeletedConfigJson {
         key: (&row.key).into(),
         deleted_ms: row.at_ms,
@@ -142,7 +144,7 @@ fn listeners(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         Ok(services
             .configs
             .listeners
@@ -159,11 +161,11 @@ pub(super) struct NotifiedListenersJson {
 }
 
 /// Notifies again the clients that do not have the newest version.
-fn notify(call: Call<'_>) -> Result<HandlerOutput> {
+fn notify_outdated_listeners(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
-        let count = services.configs.listeners.notify_outdated(&key).await;
+    call.reply_async(async move {
+        let count = services.configs.listeners.notify_outdated_listeners(&key).await;
         Ok(NotifiedListenersJson { count })
     })
 }
@@ -180,11 +182,13 @@ pub(super) struct ConfigPermissionsJson {
 }
 
 /// The user's permissions on a config, other than read.
-fn rights(call: Call<'_>) -> Result<HandlerOutput> {
+fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
-    let write = call.permit(&Resource::config(&key), Action::Write).is_ok();
+    let write = call
+        .check_permission(&Resource::config(&key), Action::Write)
+        .is_ok();
     let proposals = &call.services.proposals;
-    let emergency = proposals.may_act_in_emergencies(&call.who);
+    let emergency = proposals.can_bypass_approval(&call.who);
     call.reply(ConfigPermissionsJson {
         write,
         approvals: proposals.required_approvals(&key),
@@ -199,8 +203,8 @@ fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
     domain::model::validate::namespace_id(namespace.unwrap_or_default())
         .map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     let namespace = NamespaceId::from(namespace);
-    let named: Vec<(String, String)> =
-        serde_json::from_str(required(&call.params, "configs")?).map_err(|error| {
+    let named: Vec<(String, String)> = serde_json::from_str(required_param(&call.params, "configs")?)
+        .map_err(|error| {
             Error::Invalid(format!(
                 "configs must be a JSON array of groups and Data IDs: {error}"
             ))
@@ -208,21 +212,22 @@ fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
     let mut refused = named;
     refused.retain(|(group, data_id)| {
         let key = ConfigKey::new(&namespace, group, data_id);
-        call.permit(&Resource::config(&key), Action::Write).is_err()
+        call.check_permission(&Resource::config(&key), Action::Write)
+            .is_err()
     });
     call.reply(refused)
 }
 
 /// Clients that a gray version with this rule would reach.
-fn reach(call: Call<'_>) -> Result<HandlerOutput> {
+fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config()?;
-    let kind = required(&call.params, "grayType")?.to_owned();
-    let of_nacos = required(&call.params, "grayMatchRuleExp");
+    let kind = required_param(&call.params, "grayType")?.to_owned();
+    let of_nacos = required_param(&call.params, "grayMatchRuleExp");
     let expression = of_nacos
-        .or_else(|_| required(&call.params, "grayRuleExp"))?
+        .or_else(|_| required_param(&call.params, "grayRuleExp"))?
         .to_owned();
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         services
             .configs
             .listeners

@@ -11,11 +11,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/services/notes" Checked Registry V3 notes;
+    Get "/v3/console/rnacos/services/notes" Checked Registry V3 service_stats;
 };
 
 /// Returns additional information for the given services. `services` is a JSON list of namespace, group and name.
-fn notes(call: Call<'_>) -> Result<HandlerOutput> {
+fn service_stats(call: Call<'_>) -> Result<HandlerOutput> {
     let named: Vec<(String, String, String)> = serde_json::from_str(call.params.required("services")?)
         .map_err(|error| {
             Error::Invalid(format!("services must be a JSON array of service names: {error}"))
@@ -29,9 +29,9 @@ fn notes(call: Call<'_>) -> Result<HandlerOutput> {
     let mut wanted = Vec::with_capacity(named.len());
     for (namespace, group, name) in &named {
         let service = ServiceKey::new(&NamespaceId::from(Some(namespace.as_str())), group, name);
-        call.permit(&Resource::service(&service), Action::Read)?;
+        call.check_permission(&Resource::service(&service), Action::Read)?;
         wanted.push(service);
     }
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.naming.subscribers.service_stats(&wanted).await) })
+    call.reply_async(async move { Ok(services.naming.subscribers.service_stats(&wanted).await) })
 }

@@ -7,16 +7,16 @@ use serde::Serialize;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::http::{cookie, guard};
-use crate::service::access::effective::Rule;
+use crate::service::access::effective::PermissionRule;
 use crate::service::access::sso::LoginMethods;
 use crate::service::access::user_list::NoRoleNotice;
-use crate::service::access::{AccessRequirement, Area, Credentials, Identity};
+use crate::service::access::{AccessRequirement, ApiArea, Credentials, Identity};
 use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/session" Open Nothing V3 session;
-    Delete "/v3/console/rnacos/session" Open Nothing V3 end;
+    Delete "/v3/console/rnacos/session" Open Nothing V3 logout;
 };
 
 /// The current user, and what the console needs before a login.
@@ -43,7 +43,7 @@ pub(super) struct SessionJson<'a> {
     health_checks: String,
     /// Absent for administrators. The console offers only the permitted actions.
     #[serde(skip_serializing_if = "Option::is_none")]
-    permissions: Option<Vec<Rule>>,
+    permissions: Option<Vec<PermissionRule>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster_name: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,7 +57,7 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, from) = (Arc::clone(call.services), guard::address(call.request));
     let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         // A node that has just started loads its users from the log. Without a quorum it responds from local state, so
         // that operators can see the state of the cluster.
         let _late = services.cluster.readiness.wait_until_log_readable().await;
@@ -75,8 +75,11 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
         }
         let who = who.unwrap_or_default();
         let user = (who != Identity::Nobody).then(|| who.name().to_owned());
-        let needs_login = access.requires_auth(Area::Access);
-        let is_administrator = !needs_login || access.permit(&who, &AccessRequirement::Administrator).is_ok();
+        let needs_login = access.requires_auth(ApiArea::Access);
+        let is_administrator = !needs_login
+            || access
+                .check_permission(&who, &AccessRequirement::Administrator)
+                .is_ok();
         let node = &services.node;
         let session = SessionJson {
             user,
@@ -86,12 +89,12 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
             outsider: access.no_role_notice(&who).filter(|_| needs_login),
             company_is_silent: access.ldap_failure().is_some(),
             login_offer: access.login_methods(),
-            logins_required: access.requires_auth(Area::Applications),
+            logins_required: access.requires_auth(ApiArea::Applications),
             version: env!("CARGO_PKG_VERSION"),
             node: node.id(),
             cluster: node.cluster_name(),
             health_checks: services.naming.registry.health_checks().to_string(),
-            permissions: (!is_administrator).then(|| access.rules_of(&who)),
+            permissions: (!is_administrator).then(|| access.permission_rules(&who)),
             cluster_name: node.cluster.title.as_deref(),
             cluster_colour: node.cluster.colour.as_deref(),
         };
@@ -107,18 +110,18 @@ fn session(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Logs out.
-fn end(call: Call<'_>) -> Result<HandlerOutput> {
+fn logout(call: Call<'_>) -> Result<HandlerOutput> {
     let token = cookie::token(call.services, call.request).map(str::to_owned);
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         if let Some(token) = token {
             services
                 .access
-                .with_others(&services.cluster.others)
+                .cluster_wide(&services.cluster.others)
                 .log_out(&token)
                 .await;
         }
-        let mut reply = dialect.done(true);
+        let mut reply = dialect.success_reply(true);
         cookie::set_session_cookie(&services, "", 0, reply.headers_mut());
         Ok(reply)
     }))

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::webhooks::{Filter, Format, HookChange, Language};
+use crate::service::webhooks::{Format, HookChange, Language, WebhookFilter};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -26,11 +26,11 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn deliveries(call: Call<'_>) -> Result<HandlerOutput> {
-    let (number, services) = (number(&call.params)?, Arc::clone(call.services));
-    call.reply_later(async move { services.operation.webhooks.deliveries(number).await })
+    let (number, services) = (webhook_number(&call.params)?, Arc::clone(call.services));
+    call.reply_async(async move { services.operation.webhooks.deliveries(number).await })
 }
 
-fn number(params: &Params<'_>) -> Result<u32> {
+fn webhook_number(params: &Params<'_>) -> Result<u32> {
     form::number(params.required("number")?, "int")
 }
 
@@ -50,7 +50,7 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
             .ok_or_else(|| Error::Invalid(format!("invalid language '{name}': expected en or zh")))
     });
     let filter = params.get("filter").map(|filter| {
-        serde_json::from_str::<Filter>(filter)
+        serde_json::from_str::<WebhookFilter>(filter)
             .map_err(|error| Error::Invalid(format!("filter must be a JSON object: {error}")))
     });
     Ok(HookChange {
@@ -77,25 +77,28 @@ pub(super) struct CreatedWebhookJson {
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let change = requested_hook_change(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
         Ok(CreatedWebhookJson { number, secret })
     })
 }
 
 fn change(call: Call<'_>) -> Result<HandlerOutput> {
-    let (number, change) = (number(&call.params)?, requested_hook_change(&call.params)?);
+    let (number, change) = (
+        webhook_number(&call.params)?,
+        requested_hook_change(&call.params)?,
+    );
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
-        async move { services.operation.webhooks.change(number, change, &caller).await },
+    call.await_and_reply_success(
+        async move { services.operation.webhooks.update(number, change, &caller).await },
         true,
     )
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = number(&call.params)?;
+    let number = webhook_number(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.operation.webhooks.remove(number, &caller).await },
         true,
     )
@@ -103,10 +106,10 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Resumes delivery after the server has given up. With `skip=true`, pending changes are skipped.
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = number(&call.params)?;
+    let number = webhook_number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.operation.webhooks.resume(number, skips, &caller).await },
         true,
     )
@@ -114,7 +117,7 @@ fn resume(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Sends a test message and returns the receiver's response.
 fn test(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = number(&call.params)?;
+    let number = webhook_number(&call.params)?;
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.operation.webhooks.test(number).await })
+    call.reply_async(async move { services.operation.webhooks.send_test_message(number).await })
 }

@@ -3,7 +3,7 @@
 
 use memchr::memmem;
 
-use super::{FILE, Part, end_of_line, parameter};
+use super::{FILE_PART_NAME, Part, end_of_line, parameter};
 use crate::http::form::FormError;
 
 /// Maximum lookahead after a possible delimiter that is needed to confirm it: two dashes, or a few spaces and a line
@@ -84,7 +84,7 @@ impl FileExtractor {
                 headers: headers.get(..end).unwrap_or_default(),
                 value: &[],
             };
-            self.place = if part.name()? == FILE {
+            self.place = if part.name()? == FILE_PART_NAME {
                 BodySection::File
             } else {
                 BodySection::Field
@@ -95,7 +95,7 @@ impl FileExtractor {
         let found = memmem::find(&self.pending, &self.delimiter);
         let kept = self.delimiter.len() + DELIMITER_LOOKAHEAD;
         let (value, is_end) = match found {
-            Some(at) if self.pending.len() < at + kept && !self.is_closed(at) => (at, false),
+            Some(at) if self.pending.len() < at + kept && !self.is_delimiter_complete(at) => (at, false),
             Some(at) => match end_of_line(&self.pending[at + self.delimiter.len()..]) {
                 Some(_) => (at, true),
                 // A line of the value that only begins like a delimiter.
@@ -117,7 +117,7 @@ impl FileExtractor {
     }
 
     /// True if enough bytes have arrived to confirm the delimiter at this position.
-    fn is_closed(&self, at: usize) -> bool {
+    fn is_delimiter_complete(&self, at: usize) -> bool {
         self.pending
             .get(at + self.delimiter.len()..)
             .is_some_and(|rest| rest.starts_with(b"--") || rest.starts_with(b"\r\n"))
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
     use crate::http::form::Params;
 
-    const KIND: &[u8] = b"multipart/form-data; boundary=xyz";
+    const TEST_CONTENT_TYPE: &[u8] = b"multipart/form-data; boundary=xyz";
 
     fn body(file: &[u8]) -> Vec<u8> {
         let mut body = b"--xyz\r\nContent-Disposition: form-data; name=\"policy\"\r\n\r\nSKIP\r\n--xyz\r\n\
@@ -156,15 +156,15 @@ mod tests {
         for file in files {
             let body = body(file);
             for size in 1..body.len() {
-                let mut cutter = FileExtractor::new(KIND).expect("a boundary");
+                let mut cutter = FileExtractor::new(TEST_CONTENT_TYPE).expect("a boundary");
                 let mut found = Vec::new();
                 for piece in body.chunks(size) {
                     cutter.push(piece, &mut found).expect("parts with names");
                 }
                 let rest = cutter.finish(&mut found);
                 assert_eq!(found, file, "in pieces of {size}");
-                let parts = MultipartFields::new(KIND, &rest).expect("a body");
-                let params = Params::with_parts(b"", parts).expect("fields");
+                let parts = MultipartFields::new(TEST_CONTENT_TYPE, &rest).expect("a body");
+                let params = Params::parse_multipart(b"", parts).expect("fields");
                 assert_eq!(
                     (params.get("policy"), params.get("namespaceId")),
                     (Some("SKIP"), Some("dev"))
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn large_file_is_not_buffered() {
-        let mut cutter = FileExtractor::new(KIND).expect("a boundary");
+        let mut cutter = FileExtractor::new(TEST_CONTENT_TYPE).expect("a boundary");
         let mut found = Vec::new();
         let long = vec![b'\r'; 1 << 20];
         for piece in body(&long).chunks(10_000) {

@@ -11,7 +11,7 @@ fn fields(content_type: &str, body: &[u8]) -> Fields {
         .collect()
 }
 
-fn pairs(pairs: &[(&str, &str)]) -> Fields {
+fn expected_fields(pairs: &[(&str, &str)]) -> Fields {
     let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     Ok(pairs.iter().map(owned).collect())
 }
@@ -28,13 +28,13 @@ fn bodies_of_common_clients_are_parsed() {
             "multipart/form-data; boundary=------------------------d74496d66958873e",
             curl.as_bytes()
         ),
-        pairs(&[("dataId", "a.yaml"), ("content", "k: v\r\n\r\n--- \r\n名: 值\n")])
+        expected_fields(&[("dataId", "a.yaml"), ("content", "k: v\r\n\r\n--- \r\n名: 值\n")])
     );
     let power_shell = "--5b1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Disposition: form-data; name=group\
         \r\n\r\ng\r\n--5b1 \t\r\ncontent-disposition:form-data;filename=x;name=content\r\n\r\n\r\n--5b1--\r\n";
     assert_eq!(
         fields("Multipart/Form-Data; boundary=\"5b1\"", power_shell.as_bytes()),
-        pairs(&[("group", "g"), ("content", "")])
+        expected_fields(&[("group", "g"), ("content", "")])
     );
     let preamble = "This is a multipart message.\r\n--b\r\nContent-Disposition: form-data; name=\"a\\\\\\\"\"\r\n\r\n\
         1\r\n--bc\r\n--b--and an epilogue\r\n--b\r\n";
@@ -43,15 +43,15 @@ fn bodies_of_common_clients_are_parsed() {
             "multipart/form-data; charset=UTF-8; boundary=b",
             preamble.as_bytes()
         ),
-        pairs(&[("a\\\"", "1\r\n--bc")])
+        expected_fields(&[("a\\\"", "1\r\n--bc")])
     );
     assert_eq!(
         fields("multipart/form-data; boundary=b", b"--b--\r\n"),
-        pairs(&[])
+        expected_fields(&[])
     );
 }
 
-fn one(headers: &str, value: &[u8]) -> Fields {
+fn parse_single_part(headers: &str, value: &[u8]) -> Fields {
     let head = format!("--b\r\nContent-Disposition: form-data; name=content\r\n{headers}\r\n");
     fields(
         "multipart/form-data; boundary=b",
@@ -61,7 +61,8 @@ fn one(headers: &str, value: &[u8]) -> Fields {
 
 #[test]
 fn part_may_specify_charset() {
-    let value = |headers: &str, value: &[u8]| one(headers, value).map(|mut all| all.remove(0).1);
+    let value =
+        |headers: &str, value: &[u8]| parse_single_part(headers, value).map(|mut all| all.remove(0).1);
     let gbk = [0xd6, 0xd0];
     assert_eq!(
         value("Content-Type: text/plain; charset=GBK\r\n", &gbk),

@@ -16,5 +16,5 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let name = names::config(&call.params);
     name.check_characters()?;
     let namespace = NamespaceId::from(name.namespace);
-    call.reply_searching(move |services| services.namespaces.resource_counts(&namespace))
+    call.reply_expensive_read(move |services| services.namespaces.resource_counts(&namespace))
 }

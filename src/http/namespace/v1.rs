@@ -75,7 +75,7 @@ pub(super) fn check_id(id: Option<&str>) -> Result<()> {
 /// GET: the list of namespaces, a single one (`show=all`), or whether an ID is taken (`checkNamespaceIdExist=true`).
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
-    check_id(params.any(&["namespaceId", "customNamespaceId"]))?;
+    check_id(params.first_present(&["namespaceId", "customNamespaceId"]))?;
     if params.get("show") == Some("all") {
         let namespace = services.namespaces.get(params.required("namespaceId")?)?;
         return Ok(HandlerOutput::Ready(reply::json(
@@ -85,8 +85,8 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     }
     if params.get("checkNamespaceIdExist") == Some("true") {
         let id = params.required("customNamespaceId")?;
-        let exists = !id.trim().is_empty() && services.namespaces.has(id);
-        return Ok(HandlerOutput::Ready(boolean(exists)));
+        let exists = !id.trim().is_empty() && services.namespaces.exists(id);
+        return Ok(HandlerOutput::Ready(boolean_reply(exists)));
     }
     let all = services.namespaces.all().into_iter().map(NamespaceJson::from);
     call.reply(all.collect::<Vec<_>>())
@@ -100,8 +100,8 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
     let name = params.required("namespaceName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(HandlerOutput::later(async move {
-        true_or_false(
+    Ok(HandlerOutput::deferred(async move {
+        result_to_boolean_reply(
             services
                 .namespaces
                 .create(&id, &name, &description, &caller)
@@ -117,8 +117,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let name = params.required("namespaceShowName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(HandlerOutput::later(async move {
-        true_or_false(
+    Ok(HandlerOutput::deferred(async move {
+        result_to_boolean_reply(
             services
                 .namespaces
                 .update(&id, &name, &description, &caller)
@@ -133,19 +133,19 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     check_id(params.get("namespaceId"))?;
     let id = params.required("namespaceId")?.to_owned();
     let (services, caller) = (Arc::clone(services), call.caller());
-    Ok(HandlerOutput::later(async move {
-        true_or_false(services.namespaces.delete(&id, &caller).await)
+    Ok(HandlerOutput::deferred(async move {
+        result_to_boolean_reply(services.namespaces.delete(&id, &caller).await)
     }))
 }
 
-fn true_or_false(result: Result<()>) -> Result<Reply> {
+fn result_to_boolean_reply(result: Result<()>) -> Result<Reply> {
     match result {
-        Ok(()) => Ok(boolean(true)),
-        Err(Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_)) => Ok(boolean(false)),
+        Ok(()) => Ok(boolean_reply(true)),
+        Err(Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_)) => Ok(boolean_reply(false)),
         Err(error) => Err(error),
     }
 }
 
-fn boolean(value: bool) -> Reply {
+fn boolean_reply(value: bool) -> Reply {
     reply::reply(StatusCode::OK, Some(JSON), if value { "true" } else { "false" })
 }

@@ -39,7 +39,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
             .create(&form.id, &form.name, &form.description, &caller)
             .await
     };
-    call.done_after(created, true)
+    call.await_and_reply_success(created, true)
 }
 
 /// PUT: changes name and description.
@@ -52,14 +52,14 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
             .update(&form.id, &form.name, &form.description, &caller)
             .await
     };
-    call.done_after(updated, true)
+    call.await_and_reply_success(updated, true)
 }
 
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = id(&call)?.to_owned();
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.namespaces.delete(&id, &caller).await },
         true,
     )
@@ -68,7 +68,7 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
 fn id<'a>(call: &'a Call<'_>) -> Result<&'a str> {
     let id = call.params.get("namespaceId");
     check_id(id)?;
-    id.ok_or(Error::missing("namespaceId"))
+    id.ok_or(Error::missing_parameter("namespaceId"))
 }
 
 struct Form {

@@ -25,11 +25,12 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Parameter for the ID of a new namespace in console requests.
-const CUSTOM_ID: &str = "customNamespaceId";
+const CUSTOM_ID_PARAM: &str = "customNamespaceId";
 
 fn id(call: &Call<'_>) -> Result<String> {
     let id = call.params.get("namespaceId");
-    id.map(str::to_owned).ok_or(Error::missing("namespaceId"))
+    id.map(str::to_owned)
+        .ok_or(Error::missing_parameter("namespaceId"))
 }
 
 /// GET: a namespace.
@@ -53,14 +54,14 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/check`, `/exist`: whether an ID is taken. Tools get the number of namespaces with this ID instead.
 fn exists(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
+    let id = call.params.first_present(&[CUSTOM_ID_PARAM, "namespaceId"]);
     let name = if call.is_for_console() {
-        CUSTOM_ID
+        CUSTOM_ID_PARAM
     } else {
         "namespaceId"
     };
-    let id = id.ok_or(Error::missing(name))?;
-    let exists = !id.trim().is_empty() && call.services.namespaces.has(id);
+    let id = id.ok_or(Error::missing_parameter(name))?;
+    let exists = !id.trim().is_empty() && call.services.namespaces.exists(id);
     if call.is_for_console() {
         call.reply(exists)
     } else {
@@ -70,7 +71,7 @@ fn exists(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST: creates a namespace. If the ID is empty, a random one is generated. Consoles may omit the ID.
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = call.params.any(&[CUSTOM_ID, "namespaceId"]);
+    let id = call.params.first_present(&[CUSTOM_ID_PARAM, "namespaceId"]);
     if id.is_none() && !call.is_for_console() {
         return Err(Error::Missing {
             name: "namespaceId",
@@ -96,7 +97,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
             .create(&id, &name, &description, &caller)
             .await
     };
-    call.done_after(created, true)
+    call.await_and_reply_success(created, true)
 }
 
 /// PUT: changes name and description.
@@ -109,14 +110,14 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
             .update(&id, &name, &description, &caller)
             .await
     };
-    call.done_after(updated, true)
+    call.await_and_reply_success(updated, true)
 }
 
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let id = id(&call)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.namespaces.delete(&id, &caller).await },
         true,
     )

@@ -3,7 +3,7 @@
 
 use http::{Method, StatusCode};
 
-use crate::http::request::{Request, without_context};
+use crate::http::request::{Request, strip_context_path};
 use crate::service::Services;
 use domain::model::ServiceKey;
 use engine::error::{Error, Result};
@@ -34,8 +34,9 @@ pub(in crate::http) fn naming_rejection(
             .map_or(path, |target| target.as_str());
         let mut limited = switches.limited_url_map.iter();
         // Routes are also served without the prefix.
-        let is_meant =
-            |beginning: &str| target.starts_with(beginning) || target.starts_with(without_context(beginning));
+        let is_meant = |beginning: &str| {
+            target.starts_with(beginning) || target.starts_with(strip_context_path(beginning))
+        };
         if let Some((_, status)) = limited.find(|(beginning, _)| is_meant(beginning)) {
             let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
             return Some((status, String::new()));
@@ -45,7 +46,7 @@ pub(in crate::http) fn naming_rejection(
         return None;
     }
     match switches.overridden_server_status {
-        Some(status) if status.serves(reads) => None,
+        Some(status) if status.allows_request(reads) => None,
         Some(status) => {
             let text = format!("server is {} now, please try again later!", status.as_str());
             Some((StatusCode::SERVICE_UNAVAILABLE, text))
@@ -54,7 +55,7 @@ pub(in crate::http) fn naming_rejection(
         // The handler of this route checks the readiness of the requested service itself.
         None if path.ends_with("/ns/instance/list") => None,
         None => {
-            let error = services.naming.registry.is_ready().err()?;
+            let error = services.naming.registry.check_readable().err()?;
             Some((StatusCode::SERVICE_UNAVAILABLE, error.to_string()))
         }
     }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::metadata;
-use super::params::{number, required};
+use super::params::{parse_number, required_param};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -29,34 +29,37 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// PUT: adds metadata.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    change(&call, MetadataPatch::Merge)
+    patch_metadata(&call, MetadataPatch::Merge)
 }
 
 /// DELETE: removes metadata.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    change(&call, |metadata| {
+    patch_metadata(&call, |metadata| {
         MetadataPatch::Remove(metadata.iter().map(|(name, _)| name.into()).collect())
     })
 }
 
-fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch) -> Result<HandlerOutput> {
+fn patch_metadata(
+    call: &Call<'_>,
+    patch: fn(domain::naming::Metadata) -> MetadataPatch,
+) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let given = metadata::parse(Some(required(&call.params, "metadata")?))?;
-    check_metadata(&given, call.services.naming.registry.metadata_max())?;
+    let given = metadata::parse(Some(required_param(&call.params, "metadata")?))?;
+    check_metadata(&given, call.services.naming.registry.metadata_length_max())?;
     let chosen = selected_instances(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
+    call.reply_async(async move {
         let changed = services
             .naming
             .registry
-            .batch_metadata(service, chosen, patch(given), &caller)
+            .update_metadata_batch(service, chosen, patch(given), &caller)
             .await?;
-        Ok(json!({"updated": changed.iter().map(name).collect::<Vec<_>>()}))
+        Ok(json!({"updated": changed.iter().map(instance_label).collect::<Vec<_>>()}))
     })
 }
 
 /// Formats an updated instance for the response. `unknown` replaces an ID that earlier versions of Nacos had here.
-fn name((place, kind): &(Endpoint, Kind)) -> String {
+fn instance_label((place, kind): &(Endpoint, Kind)) -> String {
     let kind = match kind {
         Kind::Ephemeral => "ephemeral",
         Kind::Persistent => "persist",
@@ -86,7 +89,7 @@ impl Port {
     fn number(&self) -> Result<u16> {
         match self {
             Port::Number(port) => Ok(*port),
-            Port::Text(text) => number(text),
+            Port::Text(text) => parse_number(text),
         }
     }
 }

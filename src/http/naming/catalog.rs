@@ -3,14 +3,14 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::json::{InstanceJson, MetadataJson, checker, selector};
-use super::params::flag_of;
+use super::json::{InstanceJson, MetadataJson, health_checker_json, selector};
+use super::params::flag_with_aliases;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::Lazy;
+use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::naming::lists::{ListedService, ServiceFilter, Window};
+use crate::service::naming::lists::{ListRange, ListedService, ServiceFilter};
 use domain::access::Kind;
 use engine::error::{Error, Result};
 
@@ -23,20 +23,20 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET `/service`: a service with its settings and those of its clusters.
 fn service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let Some(described) = call.services.naming.registry.describe(&service) else {
         return Err(Error::NotFound(format!(
             "service {} is not found!",
-            service.grouped()
+            service.grouped_name()
         )));
     };
     let clusters: Vec<_> = described
         .clusters
         .iter()
         .map(|(name, cluster)| ClusterJson {
-            service_name: service.grouped(),
+            service_name: service.grouped_name(),
             name,
-            health_checker: checker(cluster),
+            health_checker: health_checker_json(cluster),
             default_port: 80,
             default_check_port: cluster.check_port,
             use_instance_port: cluster.use_instance_port,
@@ -70,18 +70,18 @@ struct ClusterJson<'a> {
 
 /// GET `/instances`: a page of the instances of a cluster.
 fn instances(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let cluster = call
         .params
         .get("clusterName")
-        .ok_or(Error::missing("clusterName"))?;
-    let window = bound_window(&call.params)?;
+        .ok_or(Error::missing_parameter("clusterName"))?;
+    let window = required_page_window(&call.params)?;
     let (count, found) = call
         .services
         .naming
         .registry
         .find_instances(&service, Some(cluster), window)?;
-    let site = call.services.migration.follow.address();
+    let site = call.services.migration.follow.remote_address();
     let list: Vec<_> = found
         .iter()
         .map(|found| InstanceJson::with_site(&service, found, site.as_deref()))
@@ -90,13 +90,13 @@ fn instances(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// `pageNo` and `pageSize`, which are both required.
-pub(super) fn bound_window(params: &Params<'_>) -> Result<Window> {
+pub(super) fn required_page_window(params: &Params<'_>) -> Result<ListRange> {
     let number = |name: &'static str| match params.get(name) {
         None => Err(Error::Missing { name, kind: "int" }),
         Some(text) => parse_integer(text),
     };
     let (page, size) = (number("pageNo")?, number("pageSize")?);
-    Ok(Window::of_page(page, size))
+    Ok(ListRange::from_page(page, size))
 }
 
 fn parse_integer(text: &str) -> Result<i64> {
@@ -111,7 +111,7 @@ fn parse_integer(text: &str) -> Result<i64> {
 /// GET `/services`: services by name substring. Scans all services of a namespace.
 fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.naming_namespace()?;
-    let visible = call.visible(Kind::Naming, Some(&namespace))?;
+    let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
     let text = |name: &str| params.get(name).map(str::trim).unwrap_or_default().to_owned();
     let wanted = ServiceFilter {
@@ -122,21 +122,25 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
         } else {
             text("containedInstance")
         },
-        with_instances: flag_of(params, &["hasIpCount"]).unwrap_or(false),
+        with_instances: flag_with_aliases(params, &["hasIpCount"]).unwrap_or(false),
         ignores_case: false,
     };
-    let with_instances = flag_of(params, &["withInstances"]).unwrap_or(false);
+    let with_instances = flag_with_aliases(params, &["withInstances"]).unwrap_or(false);
     // In the Java server, missing values are 0, which means the first page with a size of 0.
-    let window = bound_window(params)?;
-    call.reply_listing(move |services, list| {
+    let window = required_page_window(params)?;
+    call.reply_with_list(move |services, list| {
         let (count, found) = services
             .naming
             .registry
             .find_services(&namespace, &wanted, window, &visible);
         if with_instances {
-            return list.reply(Lazy(found.iter().map(|listed| with_hosts(services, listed))));
+            return list.reply(LazyList(
+                found
+                    .iter()
+                    .map(|listed| service_with_hosts_json(services, listed)),
+            ));
         }
-        let service_list = Lazy(found.iter().map(LineJson::of));
+        let service_list = LazyList(found.iter().map(ServiceRowJson::new));
         list.reply(ListJson { count, service_list })
     })
 }
@@ -150,7 +154,7 @@ struct ListJson<Lines> {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct LineJson<'a> {
+struct ServiceRowJson<'a> {
     name: &'a str,
     group_name: &'a str,
     cluster_count: usize,
@@ -160,9 +164,9 @@ struct LineJson<'a> {
     trigger_flag: &'static str,
 }
 
-impl<'a> LineJson<'a> {
-    fn of(listed: &'a ListedService) -> LineJson<'a> {
-        LineJson {
+impl<'a> ServiceRowJson<'a> {
+    fn new(listed: &'a ListedService) -> ServiceRowJson<'a> {
+        ServiceRowJson {
             name: listed.service.name(),
             group_name: listed.service.group(),
             cluster_count: listed.tally.clusters,
@@ -174,9 +178,9 @@ impl<'a> LineJson<'a> {
 }
 
 /// A service with the instances of all its clusters.
-fn with_hosts(services: &Services, listed: &ListedService) -> Value {
+fn service_with_hosts_json(services: &Services, listed: &ListedService) -> Value {
     let service = &listed.service;
-    let everything = Window {
+    let everything = ListRange {
         skip: 0,
         take: usize::MAX,
     };

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::params::number;
+use super::params::parse_number;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -19,15 +19,15 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v2/ns/client"                         Operator Nothing V2 detail;
     Get "/v2/ns/client/list"                    Operator Nothing V2 list;
     Get "/v3/admin/ns/client/list"              Operator Nothing V3 list;
-    Get "/v2/ns/client/publish/list"            Operator Nothing V2 published;
-    Get "/v2/ns/client/subscribe/list"          Operator Nothing V2 subscribed;
+    Get "/v2/ns/client/publish/list"            Operator Nothing V2 list_published_instances;
+    Get "/v2/ns/client/subscribe/list"          Operator Nothing V2 list_subscribed_services;
     Get "/v2/ns/client/service/publisher/list"  Operator Nothing V2 publishers;
     Get "/v2/ns/client/service/subscriber/list" Operator Nothing V2 subscribers;
 };
 
 /// GET `/list`: IDs of all clients.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    call.reply_searching(|services| Ok(services.naming.subscribers.client_ids()))
+    call.reply_expensive_read(|services| Ok(services.naming.subscribers.client_ids()))
 }
 
 /// Runs a query about a client on a blocking thread, because it may scan all services.
@@ -35,7 +35,10 @@ pub(super) fn query_one_client<Shown: serde::Serialize>(
     call: &Call<'_>,
     look: impl FnOnce(&Services, &str) -> Result<Shown> + Send + 'static,
 ) -> Result<HandlerOutput> {
-    let id = call.params.get("clientId").ok_or(Error::missing("clientId"))?;
+    let id = call
+        .params
+        .get("clientId")
+        .ok_or(Error::missing_parameter("clientId"))?;
     let id = id.to_owned();
     call.reply_blocking(move |services| look(services, &id))
 }
@@ -81,33 +84,33 @@ fn client_json(client: &NamingClientView) -> Value {
 }
 
 /// GET `/publish/list`: instances that a client has registered.
-fn published(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_published_instances(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
-        let published = services.naming.subscribers.published_by(id)?;
+        let published = services.naming.subscribers.published_instances(id)?;
         let shown = published.iter().map(|(service, place)| {
             let place = json!({"ip": &*place.ip, "port": place.port, "cluster": &*place.cluster});
-            of_service(service, "registeredInstance", place)
+            service_entry_json(service, "registeredInstance", place)
         });
         Ok(shown.collect::<Vec<_>>())
     })
 }
 
 /// GET `/subscribe/list`: services that a client subscribes to.
-fn subscribed(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_subscribed_services(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
-        let subscribed = services.naming.subscribers.subscribed_by(id)?;
+        let subscribed = services.naming.subscribers.subscribed_services(id)?;
         let shown = subscribed
             .iter()
-            .map(|(service, who)| of_service(service, "subscriberInfo", subscriber(who)));
+            .map(|(service, who)| service_entry_json(service, "subscriberInfo", subscriber(who)));
         Ok(shown.collect::<Vec<_>>())
     })
 }
 
 fn subscriber(who: &NamingClientInfo) -> Value {
-    json!({"app": who.app, "agent": who.agent, "addr": address::join(&who.ip, who.port)})
+    json!({"app": who.app, "agent": who.agent, "addr": address::join_host_port(&who.ip, who.port)})
 }
 
-fn of_service(service: &ServiceKey, name: &str, value: Value) -> Value {
+fn service_entry_json(service: &ServiceKey, name: &str, value: Value) -> Value {
     json!({
         "namespace": service.namespace_id().to_string(),
         "group": service.group(),
@@ -120,8 +123,8 @@ fn of_service(service: &ServiceKey, name: &str, value: Value) -> Value {
 /// recorded from Nacos.
 fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let service = call.bound_service()?;
-    let port = params.get("port").map(number).transpose()?;
+    let service = call.service_with_spring_errors()?;
+    let port = params.get("port").map(parse_number).transpose()?;
     let (Some(ip), Some(port)) = (params.get("ip"), port) else {
         return call.reply(Vec::<Value>::new());
     };
@@ -129,7 +132,7 @@ fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
         .services
         .naming
         .subscribers
-        .publishers_of(&service, Some(ip), Some(port));
+        .service_publishers(&service, Some(ip), Some(port));
     let shown = found.iter().map(|(id, place)| {
         json!({"clientId": id, "ip": &*place.ip, "port": place.port, "cluster": &*place.cluster})
     });
@@ -137,22 +140,22 @@ fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The port of a subscriber; `None` matches any port. The maintainer client of Nacos sends 0 or `null` for that.
-pub(super) fn any_port(params: &Params<'_>) -> Result<Option<u16>> {
+pub(super) fn subscriber_port_filter(params: &Params<'_>) -> Result<Option<u16>> {
     let given = params
         .get("port")
         .filter(|text| !matches!(text.trim(), "" | "0" | "null"));
-    given.map(number).transpose()
+    given.map(parse_number).transpose()
 }
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
 fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
-    let port = any_port(&call.params)?;
+    let service = call.service_with_spring_errors()?;
+    let port = subscriber_port_filter(&call.params)?;
     let found = call
         .services
         .naming
         .subscribers
-        .subscribers_at(&service, call.params.get("ip"), port);
+        .service_subscribers(&service, call.params.get("ip"), port);
     let shown = found
         .iter()
         .map(|one| json!({"clientId": one.id, "ip": one.ip, "port": one.port}));

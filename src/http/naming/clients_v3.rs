@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::clients_v2::{any_port, query_one_client};
+use super::clients_v2::{query_one_client, subscriber_port_filter};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::clients::NamingClientView;
@@ -13,8 +13,8 @@ use engine::error::Result;
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/admin/ns/client"                         Operator Nothing V3 detail;
-    Get "/v3/admin/ns/client/publish/list"            Operator Nothing V3 published;
-    Get "/v3/admin/ns/client/subscribe/list"          Operator Nothing V3 subscribed;
+    Get "/v3/admin/ns/client/publish/list"            Operator Nothing V3 list_published_instances;
+    Get "/v3/admin/ns/client/subscribe/list"          Operator Nothing V3 list_subscribed_services;
     Get "/v3/admin/ns/client/service/publisher/list"  Operator Nothing V3 publishers;
     Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 subscribers;
 };
@@ -49,35 +49,35 @@ fn client_json(client: &NamingClientView) -> Value {
 }
 
 /// GET `/publish/list`: instances that a client has registered.
-fn published(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_published_instances(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
-        let published = services.naming.subscribers.published_by(id)?;
+        let published = services.naming.subscribers.published_instances(id)?;
         let shown = published.iter().map(|(service, place)| {
             let publisher = json!({
                 "clientId": null, "ip": &*place.ip, "port": place.port, "clusterName": &*place.cluster,
             });
-            of_service(service, publisher, Value::Null)
+            service_entry_json(service, publisher, Value::Null)
         });
         Ok(shown.collect::<Vec<_>>())
     })
 }
 
 /// GET `/subscribe/list`: services that a client subscribes to.
-fn subscribed(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_subscribed_services(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
-        let subscribed = services.naming.subscribers.subscribed_by(id)?;
+        let subscribed = services.naming.subscribers.subscribed_services(id)?;
         let shown = subscribed.iter().map(|(service, who)| {
-            let address = address::join(&who.ip, who.port);
+            let address = address::join_host_port(&who.ip, who.port);
             let subscriber = json!({
                 "clientId": null, "address": address, "agent": &*who.agent, "appName": &*who.app,
             });
-            of_service(service, Value::Null, subscriber)
+            service_entry_json(service, Value::Null, subscriber)
         });
         Ok(shown.collect::<Vec<_>>())
     })
 }
 
-fn of_service(service: &ServiceKey, publisher: Value, subscriber: Value) -> Value {
+fn service_entry_json(service: &ServiceKey, publisher: Value, subscriber: Value) -> Value {
     json!({
         "namespaceId": service.namespace_id().to_string(),
         "groupName": service.group(),
@@ -89,13 +89,13 @@ fn of_service(service: &ServiceKey, publisher: Value, subscriber: Value) -> Valu
 
 /// GET `/service/publisher/list`: clients that have registered an instance.
 fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let ip = call.params.get("ip").filter(|ip| !ip.trim().is_empty());
-    let found = call
-        .services
-        .naming
-        .subscribers
-        .publishers_of(&service, ip, any_port(&call.params)?);
+    let found = call.services.naming.subscribers.service_publishers(
+        &service,
+        ip,
+        subscriber_port_filter(&call.params)?,
+    );
     let shown = found.iter().map(|(id, place)| {
         json!({"clientId": id, "ip": &*place.ip, "port": place.port, "clusterName": &*place.cluster})
     });
@@ -104,15 +104,15 @@ fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
 fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
-    let port = any_port(&call.params)?;
+    let service = call.service_with_spring_errors()?;
+    let port = subscriber_port_filter(&call.params)?;
     let found = call
         .services
         .naming
         .subscribers
-        .subscribers_at(&service, call.params.get("ip"), port);
+        .service_subscribers(&service, call.params.get("ip"), port);
     let shown = found.iter().map(|one| {
-        let address = address::join(&one.ip, one.port);
+        let address = address::join_host_port(&one.ip, one.port);
         json!({"clientId": one.id, "address": address, "agent": one.agent, "appName": one.app})
     });
     call.reply(shown.collect::<Vec<_>>())

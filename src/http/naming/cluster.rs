@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::metadata;
-use super::params::{flag_of, port_named, required};
+use super::params::{flag_with_aliases, port_param, required_param};
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
@@ -29,19 +29,19 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
                 .to_owned(),
         ));
     }
-    let check_port = port_named(params, "checkPort")?;
+    let check_port = port_param(params, "checkPort")?;
     let service = call.service()?;
-    let cluster = required(params, "clusterName")?.to_owned();
+    let cluster = required_param(params, "clusterName")?.to_owned();
     check_cluster(&cluster)?;
     let missing = |name| Error::Missing { name, kind: "" };
     let set = ClusterMetadata {
         check_port: check_port.ok_or(missing("checkPort"))?,
-        use_instance_port: flag_of(params, &["useInstancePort4Check"])
+        use_instance_port: flag_with_aliases(params, &["useInstancePort4Check"])
             .ok_or(missing("useInstancePort4Check"))?,
-        checker: admin::checker(required(params, "healthChecker")?)?,
+        checker: admin::validate_health_checker(required_param(params, "healthChecker")?)?,
         metadata: metadata::parse(params.get("metadata"))?,
     };
-    check_metadata(&set.metadata, call.services.naming.registry.metadata_max())?;
+    check_metadata(&set.metadata, call.services.naming.registry.metadata_length_max())?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -50,5 +50,5 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
             .update_cluster(service, &cluster, set, &caller)
             .await
     };
-    call.done_after(updated, "ok")
+    call.await_and_reply_success(updated, "ok")
 }

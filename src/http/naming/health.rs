@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::params::{flag_of, instance_address};
+use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use engine::error::{Error, Result};
@@ -18,14 +18,14 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/admin/ns/health/instance" NamingWrite Registry V3       update;
     Get "/v1/ns/health/checkers"       Open        Registry V1Naming checkers;
     Get "/v3/admin/ns/health/checkers" Operator    Nothing  V3       checkers;
-    Get "/v1/ns/health/server"         Open        Registry V1Naming server;
+    Get "/v1/ns/health/server"         Open        Registry V1Naming server_status;
 };
 
 /// PUT, with and without `/instance`: sets the health of a persistent instance that has no health checks.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
-    let healthy = flag_of(&call.params, &["healthy", "valid"]).ok_or(Error::Missing {
+    let healthy = flag_with_aliases(&call.params, &["healthy", "valid"]).ok_or(Error::Missing {
         name: "healthy",
         kind: "",
     })?;
@@ -37,7 +37,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
             .set_health(service, endpoint, healthy, &caller)
             .await
     };
-    call.done_after(updated, "ok")
+    call.await_and_reply_success(updated, "ok")
 }
 
 /// GET `/checkers`: kinds of health checks with their settings. Recorded from Nacos 2.5.1, whose documentation shows
@@ -51,8 +51,8 @@ fn checkers(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// GET `/server`: a text message about the state of the server.
-fn server(call: Call<'_>) -> Result<HandlerOutput> {
+/// GET `/server_status`: a text message about the state of the server.
+fn server_status(call: Call<'_>) -> Result<HandlerOutput> {
     let services = call.services;
     let (count, port) = (
         services.naming.registry.service_count(),

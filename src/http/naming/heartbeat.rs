@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::admission::check_no_forwarding_loop;
 use super::metadata;
-use super::params::{flag_of, number, port};
+use super::params::{flag_with_aliases, parse_number, port};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
@@ -22,8 +22,8 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Put "/v1/ns/instance/beat" NamingWrite Registry V1Naming beat;
-    Put "/v2/ns/instance/beat" NamingWrite Registry V2       beat;
+    Put "/v1/ns/instance/beat" NamingWrite Registry V1Naming handle_heartbeat;
+    Put "/v2/ns/instance/beat" NamingWrite Registry V2       handle_heartbeat;
 };
 
 /// Result code: the heartbeat was accepted.
@@ -32,41 +32,42 @@ const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
 const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
 
 /// Handles a light or a full heartbeat. The response is the same object in all API versions.
-fn beat(call: Call<'_>) -> Result<HandlerOutput> {
+fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let service = call.service()?;
-    let (endpoint, full) = read(params, services.naming.registry.metadata_max())?;
+    let (endpoint, full) = parse_heartbeat(params, services.naming.registry.metadata_length_max())?;
     check_no_forwarding_loop(services, call.request, &service)?;
-    if flag_of(params, &["ephemeral"]) == Some(false) {
+    if flag_with_aliases(params, &["ephemeral"]) == Some(false) {
         let interval_ms = services
             .naming
             .registry
             .persistent_heartbeat(&service, &endpoint)?;
-        return Ok(HandlerOutput::Ready(answer(services, Some(interval_ms))));
+        return Ok(HandlerOutput::Ready(heartbeat_reply(services, Some(interval_ms))));
     }
     let services = Arc::clone(services);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         let interval_ms = services
             .naming
             .registry
             .heartbeat(service, endpoint, full)
             .await?;
-        Ok(answer(&services, interval_ms))
+        Ok(heartbeat_reply(&services, interval_ms))
     }))
 }
 
 /// Whether the request is a heartbeat of a registered instance.
-pub(in crate::http) fn is_known(call: &Call<'_>) -> bool {
+pub(in crate::http) fn is_for_registered_instance(call: &Call<'_>) -> bool {
     let registry = &call.services.naming.registry;
     let named = call
         .service()
         .ok()
-        .zip(read(&call.params, registry.metadata_max()).ok());
-    named.is_some_and(|(service, (endpoint, _))| call.services.naming.health.knows(&service, &endpoint))
+        .zip(parse_heartbeat(&call.params, registry.metadata_length_max()).ok());
+    named
+        .is_some_and(|(service, (endpoint, _))| call.services.naming.health.has_instance(&service, &endpoint))
 }
 
 /// Builds the response. `interval_ms` is the heartbeat interval of a known instance.
-fn answer(services: &Services, interval_ms: Option<u64>) -> Reply {
+fn heartbeat_reply(services: &Services, interval_ms: Option<u64>) -> Reply {
     let switches = services.naming.registry.switches();
     let (interval_ms, code) = match interval_ms {
         Some(interval_ms) => (interval_ms, HEARTBEAT_ACCEPTED_CODE),
@@ -78,10 +79,12 @@ fn answer(services: &Services, interval_ms: Option<u64>) -> Reply {
 }
 
 /// The instance in a request and, for a full heartbeat, its description.
-fn read(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
+fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
     let port = port(params)?.unwrap_or(0);
     let ip = params.get("ip").unwrap_or_default();
-    let cluster = params.any(&["clusterName", "cluster"]).unwrap_or_default();
+    let cluster = params
+        .first_present(&["clusterName", "cluster"])
+        .unwrap_or_default();
     let place = NewInstance {
         ip: ip.into(),
         port,
@@ -91,14 +94,14 @@ fn read(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<In
     match params.get("beat").filter(|beat| !beat.trim().is_empty()) {
         None => Ok((place.endpoint()?, None)),
         Some(beat) => {
-            let (endpoint, instance) = full(beat, cluster)?.check(metadata_max)?;
+            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.check(metadata_max)?;
             Ok((endpoint, Some(instance)))
         }
     }
 }
 
 /// Parses the description in a full heartbeat (`RsInfo`). Unknown fields are ignored.
-fn full<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
+fn parse_full_heartbeat<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
     let unreadable = || {
         Error::Invalid(format!(
             "beat must be a JSON object that describes an instance: {beat}"
@@ -106,14 +109,14 @@ fn full<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
     };
     // The metadata is parsed separately, so that its values are preserved verbatim.
     let mut raw: BTreeMap<String, &RawValue> = serde_json::from_str(beat).map_err(|_| unreadable())?;
-    let metadata = raw.remove("metadata").map(metadata::of_json);
+    let metadata = raw.remove("metadata").map(metadata::from_json);
     let metadata = metadata.map_or(Some(Metadata::default()), |read| read);
     let fields: serde_json::Map<String, Value> = serde_json::from_str(beat).map_err(|_| unreadable())?;
     let text = |name: &str| fields.get(name).and_then(Value::as_str).unwrap_or_default();
     let own_cluster = text("cluster");
     let port = match fields.get("port") {
         None | Some(Value::Null) => 0,
-        Some(Value::String(text)) => number(text)?,
+        Some(Value::String(text)) => parse_number(text)?,
         Some(port) => port
             .as_u64()
             .and_then(|port| u16::try_from(port).ok())
@@ -121,7 +124,7 @@ fn full<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
     };
     let weight = match fields.get("weight") {
         None | Some(Value::Null) => None,
-        Some(Value::String(text)) => Some(number(text)?),
+        Some(Value::String(text)) => Some(parse_number(text)?),
         Some(weight) => Some(weight.as_f64().ok_or_else(unreadable)?),
     };
     Ok(NewInstance {
@@ -142,27 +145,34 @@ fn full<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
 mod tests {
     use super::*;
 
-    fn beat_of(query: &str) -> Result<(Endpoint, Option<Instance>)> {
-        read(&Params::parse(query.as_bytes(), b"").expect("parameters"), 1_024)
+    fn parse_heartbeat_query(query: &str) -> Result<(Endpoint, Option<Instance>)> {
+        parse_heartbeat(&Params::parse(query.as_bytes(), b"").expect("parameters"), 1_024)
     }
 
     #[test]
     fn light_heartbeat_identifies_instance() {
-        let (endpoint, full) = beat_of("ip=10.0.0.1&port=80&beat=").unwrap();
+        let (endpoint, full) = parse_heartbeat_query("ip=10.0.0.1&port=80&beat=").unwrap();
         assert_eq!((endpoint, full), (Endpoint::new("10.0.0.1", 80, ""), None));
-        assert_eq!(beat_of("port=80"), Err(Error::Missing { name: "ip", kind: "" }));
-        assert!(matches!(beat_of("ip=a&port=-1"), Err(Error::Illegal(_))));
+        assert_eq!(
+            parse_heartbeat_query("port=80"),
+            Err(Error::Missing { name: "ip", kind: "" })
+        );
+        assert!(matches!(
+            parse_heartbeat_query("ip=a&port=-1"),
+            Err(Error::Illegal(_))
+        ));
     }
 
     #[test]
     fn full_heartbeat_is_self_contained() {
         let json =
             r#"{"ip":"10.0.0.2","port":81,"cluster":"c","weight":2,"metadata":{"a":"b"},"rt":1.5,"ak":null}"#;
-        let (endpoint, full) = beat_of(&format!("ip=10.0.0.1&port=80&beat={json}")).unwrap();
+        let (endpoint, full) = parse_heartbeat_query(&format!("ip=10.0.0.1&port=80&beat={json}")).unwrap();
         assert_eq!(endpoint, Endpoint::new("10.0.0.2", 81, "c"));
         let full = full.unwrap();
         assert_eq!((full.weight, full.metadata.get("a")), (2.0, Some("b")));
-        let (endpoint, _) = beat_of(r#"clusterName=d&beat={"ip":"10.0.0.2","port":"81"}"#).unwrap();
+        let (endpoint, _) =
+            parse_heartbeat_query(r#"clusterName=d&beat={"ip":"10.0.0.2","port":"81"}"#).unwrap();
         assert_eq!(endpoint, Endpoint::new("10.0.0.2", 81, "d"));
     }
 
@@ -182,7 +192,7 @@ mod tests {
             r#"{"ip":"a b"}"#,
             r#"{"ip":"a","cluster":"x,y"}"#,
         ] {
-            assert!(beat_of(&format!("beat={beat}")).is_err(), "{beat}");
+            assert!(parse_heartbeat_query(&format!("beat={beat}")).is_err(), "{beat}");
         }
     }
 }

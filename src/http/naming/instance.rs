@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::admission::check_no_forwarding_loop;
 use super::json::MetadataJson;
 use super::metadata;
-use super::params::{flag_of, instance_address, number};
+use super::params::{flag_with_aliases, instance_address, parse_number};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
@@ -54,8 +54,8 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let service = call.service()?;
     let (services, request, params) = (call.services, call.request, &call.params);
-    let healthy_only = flag_of(params, &["healthyOnly"]).unwrap_or(false);
-    let filter = naming::filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
+    let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
+    let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
     let agent = request.header("user-agent").or(request.header("client-version"));
     let claimed_ip = params.get("clientIP").unwrap_or_default();
     services.naming.subscribers.subscribe_udp(&UdpSubscribeRequest {
@@ -63,7 +63,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         filter: &filter,
         port: udp_port(params)?,
         claimed_ip,
-        peer: request.reachable_at(claimed_ip),
+        peer: request.notification_address(claimed_ip),
         agent: agent.unwrap_or_default(),
         app: params.get("app").unwrap_or_default(),
     });
@@ -77,7 +77,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 fn udp_port(params: &Params<'_>) -> Result<u16> {
     match params.get("udpPort") {
         None | Some("") => Ok(0),
-        Some(text) => number(text),
+        Some(text) => parse_number(text),
     }
 }
 
@@ -85,8 +85,9 @@ fn udp_port(params: &Params<'_>) -> Result<u16> {
 pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service()?;
-    let (endpoint, instance) = new_instance(params)?.check(call.services.naming.registry.metadata_max())?;
-    let healthy = flag_of(params, &["healthy"]).unwrap_or(true);
+    let (endpoint, instance) =
+        new_instance(params)?.check(call.services.naming.registry.metadata_length_max())?;
+    let healthy = flag_with_aliases(params, &["healthy"]).unwrap_or(true);
     check_no_forwarding_loop(call.services, call.request, &service)?;
     let ephemeral = is_ephemeral(call.services, params);
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -105,7 +106,7 @@ pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
                 .await
         }
     };
-    call.done_after(registered, "ok")
+    call.await_and_reply_success(registered, "ok")
 }
 
 /// DELETE: deregisters an instance, even if it is not known.
@@ -114,11 +115,11 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
     let place = instance_address(&call.params)?;
     let leaving = Deregistration {
         endpoint: place.endpoint()?,
-        kind: flag_of(&call.params, &["ephemeral"]).map(Kind::of),
+        kind: flag_with_aliases(&call.params, &["ephemeral"]).map(Kind::from_ephemeral),
     };
     check_no_forwarding_loop(call.services, call.request, &service)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .naming
@@ -134,8 +135,8 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let (endpoint, instance) =
-        new_instance(&call.params)?.check(call.services.naming.registry.metadata_max())?;
-    let kind = flag_of(&call.params, &["ephemeral"]).map(Kind::of);
+        new_instance(&call.params)?.check(call.services.naming.registry.metadata_length_max())?;
+    let kind = flag_with_aliases(&call.params, &["ephemeral"]).map(Kind::from_ephemeral);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -144,7 +145,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
             .set_instance(service, endpoint, instance, kind, &caller)
             .await
     };
-    call.done_after(updated, "ok")
+    call.await_and_reply_success(updated, "ok")
 }
 
 /// PATCH: like PUT, but only for the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As
@@ -162,11 +163,11 @@ fn patch(call: Call<'_>) -> Result<HandlerOutput> {
     let given = params.get("metadata").filter(|text| !text.trim().is_empty());
     let metadata = given.map(|text| metadata::parse(Some(text))).transpose()?;
     if let Some(metadata) = &metadata {
-        naming::check_metadata(metadata, call.services.naming.registry.metadata_max())?;
+        naming::check_metadata(metadata, call.services.naming.registry.metadata_length_max())?;
     }
     let patch = OverridePatch {
-        weight: weight(params)?.map(naming::weight).transpose()?,
-        enabled: flag_of(params, &["enabled", "enable"]),
+        weight: weight(params)?.map(naming::validate_weight).transpose()?,
+        enabled: flag_with_aliases(params, &["enabled", "enable"]),
         metadata: metadata.map_or(MetadataPatch::Keep, MetadataPatch::Set),
         ..OverridePatch::default()
     };
@@ -179,23 +180,23 @@ fn patch(call: Call<'_>) -> Result<HandlerOutput> {
             .await
     };
     if dialect == Dialect::V2 {
-        return Ok(HandlerOutput::later(async move {
+        return Ok(HandlerOutput::deferred(async move {
             patched.await?;
             Ok(reply::text("ok"))
         }));
     }
-    call.done_after(patched, "ok")
+    call.await_and_reply_success(patched, "ok")
 }
 
 fn is_ephemeral(services: &Services, params: &Params<'_>) -> bool {
-    let asked = flag_of(params, &["ephemeral"]);
+    let asked = flag_with_aliases(params, &["ephemeral"]);
     asked.unwrap_or_else(|| services.naming.registry.switches().default_instance_ephemeral)
 }
 
 fn new_instance<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     Ok(NewInstance {
         weight: weight(params)?,
-        enabled: flag_of(params, &["enabled", "enable"]),
+        enabled: flag_with_aliases(params, &["enabled", "enable"]),
         metadata: metadata::parse(params.get("metadata"))?,
         ..instance_address(params)?
     })
@@ -203,21 +204,21 @@ fn new_instance<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
 
 fn weight(params: &Params<'_>) -> Result<Option<f64>> {
     let text = params.get("weight").filter(|text| !text.trim().is_empty());
-    text.map(number).transpose()
+    text.map(parse_number).transpose()
 }
 
 /// GET: an instance.
 fn detail(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, endpoint, seen) = one(&call)?;
+    let (service, endpoint, seen) = requested_instance(&call)?;
     let id = instance_id(&service, &endpoint, &seen.instance.metadata);
     call.reply(DetailJson {
-        service: service.grouped(),
-        shown: ShownJson::of(Some(id), &endpoint, &seen),
+        service: service.grouped_name(),
+        shown: InstanceFieldsJson::new(Some(id), &endpoint, &seen),
     })
 }
 
 /// The instance in a request.
-pub(super) fn one(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView)> {
+pub(super) fn requested_instance(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView)> {
     let service = call.service()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
     let seen = call.services.naming.registry.instance(&service, &endpoint)?;
@@ -229,12 +230,12 @@ pub(super) fn one(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView
 struct DetailJson<'a> {
     service: &'a str,
     #[serde(flatten)]
-    shown: ShownJson<'a>,
+    shown: InstanceFieldsJson<'a>,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct ShownJson<'a> {
+pub(super) struct InstanceFieldsJson<'a> {
     ip: &'a str,
     port: u16,
     cluster_name: &'a str,
@@ -244,9 +245,13 @@ pub(super) struct ShownJson<'a> {
     metadata: MetadataJson<'a>,
 }
 
-impl<'a> ShownJson<'a> {
-    pub(super) fn of(id: Option<String>, endpoint: &'a Endpoint, seen: &'a InstanceView) -> ShownJson<'a> {
-        ShownJson {
+impl<'a> InstanceFieldsJson<'a> {
+    pub(super) fn new(
+        id: Option<String>,
+        endpoint: &'a Endpoint,
+        seen: &'a InstanceView,
+    ) -> InstanceFieldsJson<'a> {
+        InstanceFieldsJson {
             ip: &endpoint.ip,
             port: endpoint.port,
             cluster_name: &endpoint.cluster,
@@ -270,7 +275,7 @@ fn statuses(call: Call<'_>) -> Result<HandlerOutput> {
         _ => None,
     };
     let key = in_path.as_deref().or(call.params.get("key"));
-    let key = key.ok_or(Error::missing("key"))?;
+    let key = key.ok_or(Error::missing_parameter("key"))?;
     let (namespace, grouped) = key.split_once("##").unwrap_or(("", key));
     if !grouped.contains(ServiceKey::GROUP_SEPARATOR) {
         return Err(naming::missing_group_error());
@@ -281,7 +286,7 @@ fn statuses(call: Call<'_>) -> Result<HandlerOutput> {
         service: Some(grouped),
     };
     let service = name.key()?;
-    call.permit(&Resource::service(&service), Action::Read)?;
+    call.check_permission(&Resource::service(&service), Action::Read)?;
     let ips = call.services.naming.registry.statuses(&service);
     Ok(HandlerOutput::Ready(reply::json(JSON, &StatusesJson { ips })))
 }

@@ -47,7 +47,7 @@ pub(super) struct InstanceJson<'a> {
 }
 
 impl<'a> InstanceJson<'a> {
-    pub(super) fn of(service: &'a ServiceKey, (place, seen): &'a ListedInstance) -> InstanceJson<'a> {
+    pub(super) fn new(service: &'a ServiceKey, (place, seen): &'a ListedInstance) -> InstanceJson<'a> {
         let instance = &seen.instance;
         let metadata = &instance.metadata;
         let generator = metadata.get(preserved::ID_GENERATOR);
@@ -60,7 +60,7 @@ impl<'a> InstanceJson<'a> {
             enabled: instance.enabled,
             ephemeral: seen.ephemeral,
             cluster_name: &place.cluster,
-            service_name: service.grouped(),
+            service_name: service.grouped_name(),
             metadata: MetadataJson(metadata),
             instance_heart_beat_interval: instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS),
             instance_heart_beat_time_out: instance.heartbeat_timeout_ms(),
@@ -78,7 +78,7 @@ impl<'a> InstanceJson<'a> {
     ) -> InstanceJson<'a> {
         InstanceJson {
             site: site.filter(|_| found.1.is_copy),
-            ..InstanceJson::of(service, found)
+            ..InstanceJson::new(service, found)
         }
     }
 }
@@ -124,7 +124,7 @@ struct CheckJson<'a> {
 }
 
 impl<'a> HealthJson<'a> {
-    pub(in crate::http) fn of(report: &'a HealthReport, now_ms: i64) -> HealthJson<'a> {
+    pub(in crate::http) fn new(report: &'a HealthReport, now_ms: i64) -> HealthJson<'a> {
         let at = |age_ms: u64| now_ms.saturating_sub_unsigned(age_ms);
         HealthJson {
             last_beat_ms: report.beat_age_ms.map(at),
@@ -146,7 +146,7 @@ impl<'a> HealthJson<'a> {
     derive(schemars::JsonSchema),
     schemars(rename = "{Instance}WithHealth")
 )]
-pub(in crate::http) struct WithHealth<'a, Instance> {
+pub(in crate::http) struct InstanceWithHealthJson<'a, Instance> {
     #[serde(flatten)]
     pub(in crate::http) instance: Instance,
     #[serde(flatten)]
@@ -168,7 +168,7 @@ pub(super) fn selector(text: &str) -> Value {
 }
 
 /// The health checker of a cluster as it was set.
-pub(super) fn checker(cluster: &ClusterMetadata) -> Value {
+pub(super) fn health_checker_json(cluster: &ClusterMetadata) -> Value {
     let set = serde_json::from_str(&cluster.checker).ok();
     set.unwrap_or_else(|| serde_json::json!({"type": "TCP"}))
 }

@@ -17,15 +17,15 @@ pub(super) fn parse(text: Option<&str>) -> Result<Metadata> {
         return Ok(Metadata::default());
     }
     let parsed = match serde_json::from_str::<&RawValue>(text) {
-        Ok(value) => of_json(value),
-        Err(_) => pairs(text),
+        Ok(value) => from_json(value),
+        Err(_) => parse_pairs(text),
     };
     parsed.ok_or_else(|| Error::Invalid(format!("metadata format incorrect:{text}")))
 }
 
 /// Metadata from a JSON value; null means none. Values that are not strings are kept exactly as they are written, as in
 /// Java. If 1.10 were parsed as a number, a version would become 1.1.
-pub(super) fn of_json(value: &RawValue) -> Option<Metadata> {
+pub(super) fn from_json(value: &RawValue) -> Option<Metadata> {
     let fields: Option<BTreeMap<String, &RawValue>> = serde_json::from_str(value.get()).ok()?;
     let fields = fields.unwrap_or_default();
     let text = |value: &RawValue| match value.get().as_bytes().first()? {
@@ -40,7 +40,7 @@ pub(super) fn of_json(value: &RawValue) -> Option<Metadata> {
 
 /// Parses comma-separated `name=value` pairs. Trailing commas, and `=` at the end of a pair, are ignored, as by Java's
 /// `split`.
-fn pairs(text: &str) -> Option<Metadata> {
+fn parse_pairs(text: &str) -> Option<Metadata> {
     let text = text.trim_end_matches(',');
     if text.is_empty() {
         return Some(Metadata::default());

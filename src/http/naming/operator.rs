@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::params::{flag_of, port};
+use super::params::{flag_with_aliases, port};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::cluster::nodes::Node;
-use domain::model::{date_time, validate};
+use domain::model::{format_date_time, validate};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -31,19 +31,19 @@ pub(super) static ROWS: &[Route] = rows! {
     Put "/v3/admin/ns/ops/switches"     OperatorWrite Nothing  V3       set_switch;
     Get "/v1/ns/operator/push/state"    Operator      Registry V1Naming push_state;
     Get "/v1/ns/ops/push/state"         Operator      Registry V1Naming push_state;
-    Get "/v1/ns/operator/distro/client" Operator      Registry V1Naming responsible;
-    Get "/v1/ns/ops/distro/client"      Operator      Registry V1Naming responsible;
-    Get "/v2/ns/client/distro"          Operator      Nothing  V2       responsible;
-    Get "/v3/admin/ns/client/distro"    Operator      Nothing  V3       responsible;
-    Put "/v1/ns/operator/log"           OperatorWrite Registry V1Naming log;
-    Put "/v1/ns/ops/log"                OperatorWrite Registry V1Naming log;
+    Get "/v1/ns/operator/distro/client" Operator      Registry V1Naming responsible_node;
+    Get "/v1/ns/ops/distro/client"      Operator      Registry V1Naming responsible_node;
+    Get "/v2/ns/client/distro"          Operator      Nothing  V2       responsible_node;
+    Get "/v3/admin/ns/client/distro"    Operator      Nothing  V3       responsible_node;
+    Put "/v1/ns/operator/log"           OperatorWrite Registry V1Naming set_log_level;
+    Put "/v1/ns/ops/log"                OperatorWrite Registry V1Naming set_log_level;
     Get "/v1/ns/operator/servers"       Operator      Registry V1Naming servers;
     Get "/v1/ns/ops/servers"            Operator      Registry V1Naming servers;
 };
 
 /// GET `/metrics`: SDKs of 1.x use it to check the health of the server.
 fn metrics(call: Call<'_>) -> Result<HandlerOutput> {
-    if flag_of(&call.params, &["onlyStatus"]).unwrap_or(true) {
+    if flag_with_aliases(&call.params, &["onlyStatus"]).unwrap_or(true) {
         return call.reply(json!({"status": call.services.naming.registry.status()}));
     }
     call.reply_blocking(|services| Ok(services.naming.subscribers.naming_metrics()))
@@ -58,9 +58,9 @@ fn switches(call: Call<'_>) -> Result<HandlerOutput> {
 fn set_switch(call: Call<'_>) -> Result<HandlerOutput> {
     let (entry, value) = (call.params.required("entry")?, call.params.required("value")?);
     let (entry, value) = (entry.to_owned(), value.to_owned());
-    let here = flag_of(&call.params, &["debug"]).unwrap_or(false);
+    let here = flag_with_aliases(&call.params, &["debug"]).unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .naming
@@ -74,7 +74,7 @@ fn set_switch(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/push/state`: statistics of pushes since the start of this node or since the last reset.
 fn push_state(call: Call<'_>) -> Result<HandlerOutput> {
-    let flag = |name| flag_of(&call.params, &[name]).unwrap_or(false);
+    let flag = |name| flag_with_aliases(&call.params, &[name]).unwrap_or(false);
     let state = call.services.naming.subscribers.push_state(flag("reset"));
     // Whole numbers are shown without a fraction where the Java server does so.
     let ratio = if state.total == 0 {
@@ -100,10 +100,10 @@ fn push_state(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/distro`, `/distro/client`: the node that is responsible for a client. All nodes return the same result. In
 /// this server a node is responsible for services and not for clients, so writes of this client may be handled by other
 /// nodes. Any node forwards them.
-fn responsible(call: Call<'_>) -> Result<HandlerOutput> {
+fn responsible_node(call: Call<'_>) -> Result<HandlerOutput> {
     let client = client_address(&call.params)?;
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let address = services.responsible_server(&client).await;
         Ok(json!({"responsibleServer": address}))
     })
@@ -112,9 +112,9 @@ fn responsible(call: Call<'_>) -> Result<HandlerOutput> {
 /// `ip:port` of an HTTP client.
 fn client_address(params: &Params<'_>) -> Result<String> {
     let (ip, _) = (params.required("ip")?, params.required("port")?);
-    let port = port(params)?.ok_or(Error::missing("port"))?;
+    let port = port(params)?.ok_or(Error::missing_parameter("port"))?;
     if ip.trim().is_empty() {
-        return Err(Error::missing("ip"));
+        return Err(Error::missing_parameter("ip"));
     }
     validate::ip(ip.trim()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     Ok(format!("{}:{port}", ip.trim()))
@@ -123,20 +123,20 @@ fn client_address(params: &Params<'_>) -> Result<String> {
 /// GET `/servers`: the nodes in the format of version 1.2, with additional fields of earlier versions (from `servePort`
 /// on). With `healthy=true`, only responsive nodes.
 fn servers(call: Call<'_>) -> Result<HandlerOutput> {
-    let healthy = flag_of(&call.params, &["healthy"]).unwrap_or(false);
+    let healthy = flag_with_aliases(&call.params, &["healthy"]).unwrap_or(false);
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let nodes = services.cluster.nodes().await;
         let shown = nodes.iter().filter(|node| node.load.is_some() || !healthy);
         let now_ms = clock::wall_ms();
-        let shown: Vec<_> = shown.map(|node| server(node, now_ms)).collect();
+        let shown: Vec<_> = shown.map(|node| server_json(node, now_ms)).collect();
         Ok(json!({ "servers": shown }))
     })
 }
 
 /// Renders a node as JSON. The C++ SDK rejects the list if either timestamp is missing. Both are the time of the last
 /// contact, or 0 for an unresponsive node.
-fn server(node: &Node, now_ms: i64) -> Value {
+fn server_json(node: &Node, now_ms: i64) -> Value {
     let (ip, port) = node.address.rsplit_once(':').unwrap_or((&node.address, ""));
     let port: u16 = port.parse().unwrap_or_default();
     let alive = node.load.is_some();
@@ -155,12 +155,12 @@ fn server(node: &Node, now_ms: i64) -> Value {
         "alive": alive,
         "key": node.address,
         "lastRefTime": heard_ms,
-        "lastRefTimeStr": date_time(heard_ms),
+        "lastRefTimeStr": format_date_time(heard_ms),
     })
 }
 
-/// PUT `/log`: sets the level of a logger. An unknown logger is ignored, as in Nacos.
-fn log(call: Call<'_>) -> Result<HandlerOutput> {
+/// PUT `/set_log_level`: sets the level of a logger. An unknown logger is ignored, as in Nacos.
+fn set_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     let (name, level) = (
         call.params.required("logName")?,
         call.params.required("logLevel")?,
@@ -168,5 +168,5 @@ fn log(call: Call<'_>) -> Result<HandlerOutput> {
     if let Err(reason) = engine::telemetry::set_level(name, level) {
         tracing::warn!(reason, "failed to change the log level");
     }
-    call.done("ok")
+    call.reply_success("ok")
 }

@@ -2,30 +2,33 @@
 
 use crate::http::form::Params;
 use crate::service::naming::NewInstance;
-use crate::service::naming::switches::flag;
+use crate::service::naming::switches::parse_bool;
 use engine::error::{Error, Result};
 
 /// Address and cluster of the instance in a request, with defaults for everything else.
 pub(super) fn instance_address<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     // The format of the port is checked first, as in the Java server.
     let port = port(params)?;
-    let ip = required(params, "ip")?;
+    let ip = required_param(params, "ip")?;
     Ok(NewInstance {
         ip: ip.into(),
         port: port.ok_or(Error::Missing {
             name: "port",
             kind: "",
         })?,
-        cluster: params.any(&["clusterName", "cluster"]).unwrap_or_default().into(),
+        cluster: params
+            .first_present(&["clusterName", "cluster"])
+            .unwrap_or_default()
+            .into(),
         ..NewInstance::default()
     })
 }
 
 pub(super) fn port(params: &Params<'_>) -> Result<Option<u16>> {
-    port_named(params, "port")
+    port_param(params, "port")
 }
 
-pub(super) fn port_named(params: &Params<'_>, name: &str) -> Result<Option<u16>> {
+pub(super) fn port_param(params: &Params<'_>, name: &str) -> Result<Option<u16>> {
     match params.get(name).map(str::trim) {
         None | Some("") => Ok(None),
         Some(text) => match text.parse() {
@@ -38,7 +41,7 @@ pub(super) fn port_named(params: &Params<'_>, name: &str) -> Result<Option<u16>>
 }
 
 /// A required parameter, which must not be blank.
-pub(super) fn required<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
+pub(super) fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
     let text = params.get(name).map(str::trim).unwrap_or_default();
     if text.is_empty() {
         return Err(Error::Missing { name, kind: "" });
@@ -47,13 +50,13 @@ pub(super) fn required<'a>(params: &'a Params<'_>, name: &'static str) -> Result
 }
 
 /// A flag that has several names.
-pub(super) fn flag_of(params: &Params<'_>, names: &[&str]) -> Option<bool> {
+pub(super) fn flag_with_aliases(params: &Params<'_>, names: &[&str]) -> Option<bool> {
     let mut texts = names.iter().filter_map(|name| params.get(name));
-    texts.find(|text| !text.trim().is_empty()).map(flag)
+    texts.find(|text| !text.trim().is_empty()).map(parse_bool)
 }
 
 /// Parses a number, with the error message of Java's `Double.parseDouble`.
-pub(super) fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
+pub(super) fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T> {
     let number = text.trim().parse();
     number.map_err(|_| Error::Invalid(format!("For input string: \"{text}\"")))
 }

@@ -9,8 +9,8 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON_UTF8};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::clients::expensive::LIST_BYTES;
-use crate::service::naming::lists::Window;
+use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::naming::lists::ListRange;
 use domain::access::{Action, Kind, Resource};
 use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -19,9 +19,9 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/prometheus"                                 Checked Registry Plain all;
-    Get "/prometheus/namespaceId/{key}"               Checked Registry Plain of_namespace;
-    Get "/prometheus/namespaceId/{key}/service/{key}" Checked Registry Plain of_service;
+    Get "/prometheus"                                 Checked Registry Plain all_targets;
+    Get "/prometheus/namespaceId/{key}"               Checked Registry Plain namespace_targets;
+    Get "/prometheus/namespaceId/{key}/service/{key}" Checked Registry Plain service_targets;
 };
 
 /// Maximum number of instances in a response, about 20 MiB. Larger requests are rejected with a hint to use narrower
@@ -29,55 +29,55 @@ pub(super) static ROWS: &[Route] = rows! {
 const TARGETS_MAX: usize = 100_000;
 
 /// All instances.
-fn all(call: Call<'_>) -> Result<HandlerOutput> {
-    let visible = call.visible(Kind::Naming, None)?;
+fn all_targets(call: Call<'_>) -> Result<HandlerOutput> {
+    let visible = call.visibility_filter(Kind::Naming, None)?;
     let answer = targets(call.services, move |services| {
-        let names = services.naming.registry.names_with(None, "", &visible);
+        let names = services.naming.registry.find_service_names(None, "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
     });
-    call.expensive(LIST_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
 }
 
 /// Instances of a namespace; none if it does not exist.
-fn of_namespace(call: Call<'_>) -> Result<HandlerOutput> {
+fn namespace_targets(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = NamespaceId::new(&call.request.segment(0)?);
-    let visible = call.visible(Kind::Naming, Some(&namespace))?;
+    let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let answer = targets(call.services, move |services| {
         let names = services
             .naming
             .registry
-            .names_with(Some(&namespace), "", &visible);
+            .find_service_names(Some(&namespace), "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
     });
-    call.expensive(LIST_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
 }
 
 /// Instances of a service: `group@@name`, or `name` for the services with this name in all groups.
-fn of_service(call: Call<'_>) -> Result<HandlerOutput> {
+fn service_targets(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = NamespaceId::new(&call.request.segment(2)?);
     let service = call.request.segment(0)?;
     if service.contains(ServiceKey::GROUP_SEPARATOR) {
         let key = ServiceKey::from_client(&namespace, "", &service);
-        call.permit(&Resource::service(&key), Action::Read)?;
+        call.check_permission(&Resource::service(&key), Action::Read)?;
         return Ok(targets(call.services, |_| vec![key]));
     }
-    let visible = call.visible(Kind::Naming, Some(&namespace))?;
+    let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let answer = targets(call.services, move |services| {
         let names = services
             .naming
             .registry
-            .names_with(Some(&namespace), &service, &visible);
+            .find_service_names(Some(&namespace), &service, &visible);
         let names = names.into_iter().flat_map(|(_, names)| names);
         names.filter(|found| found.name() == service).collect()
     });
-    call.expensive(LIST_BYTES, answer)
+    call.run_with_read_permit(LIST_RESERVATION_BYTES, answer)
 }
 
 fn targets(
     services: &Arc<Services>,
     chosen: impl FnOnce(&Services) -> Vec<ServiceKey> + Send + 'static,
 ) -> HandlerOutput {
-    const EVERYTHING: Window = Window {
+    const UNBOUNDED_WINDOW: ListRange = ListRange {
         skip: 0,
         take: usize::MAX,
     };
@@ -88,7 +88,7 @@ fn targets(
             let Ok((_, found)) = services
                 .naming
                 .registry
-                .find_instances(&service, None, EVERYTHING)
+                .find_instances(&service, None, UNBOUNDED_WINDOW)
             else {
                 continue;
             };
@@ -101,7 +101,7 @@ fn targets(
             targets.extend(
                 found
                     .iter()
-                    .map(|(place, seen)| Target::of(&service, place, &seen.instance.metadata)),
+                    .map(|(place, seen)| Target::new(&service, place, &seen.instance.metadata)),
             );
         }
         Ok(reply::json(JSON_UTF8, &targets))
@@ -116,11 +116,11 @@ struct Target {
 }
 
 impl Target {
-    fn of(service: &ServiceKey, place: &Endpoint, metadata: &Metadata) -> Target {
-        let target = address::join(&place.ip, place.port);
+    fn new(service: &ServiceKey, place: &Endpoint, metadata: &Metadata) -> Target {
+        let target = address::join_host_port(&place.ip, place.port);
         let labels = metadata
             .iter()
-            .map(|(name, value)| (label(name), value.to_owned()));
+            .map(|(name, value)| (sanitize_label_name(name), value.to_owned()));
         let mut labels: BTreeMap<_, _> = labels.collect();
         let own = [
             ("__meta_clusterName", &*place.cluster),
@@ -137,7 +137,7 @@ impl Target {
 }
 
 /// Converts a name into a valid label name. Prometheus would reject the whole list because of a single invalid one.
-fn label(name: &str) -> String {
+fn sanitize_label_name(name: &str) -> String {
     let legal = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
     let label: String = name.chars().map(legal).collect();
     match label.starts_with(|c: char| c.is_ascii_digit()) || label.is_empty() {
@@ -159,7 +159,7 @@ mod tests {
             ("1st", "_1st"),
             ("", "_"),
         ] {
-            assert_eq!(label(name), expected, "{name}");
+            assert_eq!(sanitize_label_name(name), expected, "{name}");
         }
     }
 }

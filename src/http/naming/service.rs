@@ -5,9 +5,9 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::json::{MetadataJson, checker, selector};
+use super::json::{MetadataJson, health_checker_json, selector};
 use super::metadata;
-use super::params::{flag_of, number, required};
+use super::params::{flag_with_aliases, parse_number, required_param};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::RestResult;
@@ -15,7 +15,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::naming::admin;
 use crate::service::naming::check_metadata;
-use crate::service::naming::lists::{ServiceDescription, Window};
+use crate::service::naming::lists::{ListRange, ServiceDescription};
 use crate::service::naming::subscribers::Subscriber;
 use domain::access::Kind;
 use domain::model::ServiceKey;
@@ -42,8 +42,8 @@ pub(super) static ROWS: &[Route] = rows! {
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let namespace = call.naming_namespace()?;
-    let visible = call.visible(Kind::Naming, Some(&namespace))?;
-    let window = Window::of_page(page_number(params, "pageNo")?, page_number(params, "pageSize")?);
+    let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
+    let window = ListRange::from_page(page_number(params, "pageNo")?, page_number(params, "pageSize")?);
     let group = call.naming_group()?;
     let (count, names) = call
         .services
@@ -56,7 +56,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Parses a page parameter. As in Nacos, a non-numeric value counts as 0.
 fn page_number(params: &Params<'_>, name: &'static str) -> Result<i64> {
-    Ok(required(params, name)?.parse().unwrap_or(0))
+    Ok(required_param(params, name)?.parse().unwrap_or(0))
 }
 
 #[derive(Debug, Serialize)]
@@ -72,17 +72,18 @@ fn names(call: Call<'_>) -> Result<HandlerOutput> {
         .get("namespaceId")
         .is_some_and(|text| !text.trim().is_empty());
     let namespace = is_one.then(|| call.naming_namespace()).transpose()?;
-    let visible = call.visible(Kind::Naming, namespace.as_ref())?;
+    let visible = call.visibility_filter(Kind::Naming, namespace.as_ref())?;
     let part = call.params.get("expr").unwrap_or_default().to_owned();
-    call.reply_searching(move |services| {
+    call.reply_expensive_read(move |services| {
         let (mut count, mut all) = (0, Map::new());
-        for (namespace, names) in services
-            .naming
-            .registry
-            .names_with(namespace.as_ref(), &part, &visible)
+        for (namespace, names) in
+            services
+                .naming
+                .registry
+                .find_service_names(namespace.as_ref(), &part, &visible)
         {
             count += names.len();
-            let names: Vec<Value> = names.iter().map(|name| name.grouped().into()).collect();
+            let names: Vec<Value> = names.iter().map(|name| name.grouped_name().into()).collect();
             all.insert(namespace.as_public_str().to_owned(), names.into());
         }
         Ok(json!({"META-INF/services": all, "count": count}))
@@ -91,11 +92,11 @@ fn names(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST: creates a service for persistent instances.
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let threshold = call.params.number("protectThreshold", "float")?;
     let set = settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .naming
@@ -110,10 +111,10 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 /// PUT: changes the settings of a service.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let threshold = number(required(&call.params, "protectThreshold")?)?;
+    let threshold = parse_number(required_param(&call.params, "protectThreshold")?)?;
     let set = settings(call.services, &call.params, threshold)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .naming
@@ -127,9 +128,9 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// DELETE: deletes a service without instances.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move { services.naming.registry.delete_service(service, &caller).await },
         "ok",
     )
@@ -142,11 +143,11 @@ pub(super) fn settings(
     protect_threshold: f64,
 ) -> Result<ServiceMetadata> {
     let metadata = metadata::parse(params.get("metadata"))?;
-    check_metadata(&metadata, services.naming.registry.metadata_max())?;
+    check_metadata(&metadata, services.naming.registry.metadata_length_max())?;
     Ok(ServiceMetadata {
         ephemeral: false,
         protect_threshold,
-        selector: admin::selector(params.get("selector").unwrap_or_default())?,
+        selector: admin::validate_selector(params.get("selector").unwrap_or_default())?,
         metadata,
         awaits_instances: false,
     })
@@ -154,9 +155,9 @@ pub(super) fn settings(
 
 /// GET: a service with its clusters.
 fn detail(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let described = call.services.naming.registry.require_description(&service)?;
-    call.reply(DetailJson::of(&described))
+    call.reply(DetailJson::new(&described))
 }
 
 #[derive(Debug, Serialize)]
@@ -180,7 +181,7 @@ struct ClusterJson<'a> {
 }
 
 impl<'a> DetailJson<'a> {
-    fn of(described: &'a ServiceDescription) -> DetailJson<'a> {
+    fn new(described: &'a ServiceDescription) -> DetailJson<'a> {
         let ServiceDescription {
             service,
             set,
@@ -197,7 +198,7 @@ impl<'a> DetailJson<'a> {
                 .iter()
                 .map(|(name, cluster)| ClusterJson {
                     name,
-                    health_checker: checker(cluster),
+                    health_checker: health_checker_json(cluster),
                     metadata: MetadataJson(&cluster.metadata),
                 })
                 .collect(),
@@ -210,13 +211,13 @@ fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {
-        Some(text) => number(text),
+        Some(text) => parse_number(text),
         None => Ok(other),
     };
-    let window = Window::of_page(number_or("pageNo", 1)?, number_or("pageSize", 1_000)?);
-    let everywhere = flag_of(params, &["aggregation"]).unwrap_or(true);
+    let window = ListRange::from_page(number_or("pageNo", 1)?, number_or("pageSize", 1_000)?);
+    let everywhere = flag_with_aliases(params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let first = window.skip.saturating_add(window.take);
         let found = match everywhere {
             true => {
@@ -229,7 +230,7 @@ fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
             false => services.naming.subscribers.local_subscribers(&service, first),
         };
         let shown = found.page(window.skip, window.take)?.iter();
-        let shown: Vec<_> = shown.map(|one| SubscriberJson::of(&service, one)).collect();
+        let shown: Vec<_> = shown.map(|one| SubscriberJson::new(&service, one)).collect();
         Ok(json!({"subscribers": shown, "count": found.count}))
     })
 }
@@ -248,15 +249,15 @@ struct SubscriberJson<'a> {
 }
 
 impl<'a> SubscriberJson<'a> {
-    fn of(service: &'a ServiceKey, one: &'a Subscriber) -> SubscriberJson<'a> {
+    fn new(service: &'a ServiceKey, one: &'a Subscriber) -> SubscriberJson<'a> {
         SubscriberJson {
-            addr_str: address::join(&one.ip, one.port),
+            addr_str: address::join_host_port(&one.ip, one.port),
             agent: &one.agent,
             app: &one.app,
             ip: &one.ip,
             port: one.port,
             namespace_id: service.namespace_id().to_string(),
-            service_name: service.grouped(),
+            service_name: service.grouped_name(),
             cluster: &one.clusters,
         }
     }

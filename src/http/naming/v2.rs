@@ -6,14 +6,14 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::instance::{self, ShownJson};
-use super::json::{InstanceJson, MetadataJson, checker, selector};
-use super::params::{flag_of, number};
+use super::instance::{self, InstanceFieldsJson};
+use super::json::{InstanceJson, MetadataJson, health_checker_json, selector};
+use super::params::{flag_with_aliases, parse_number};
 use super::{catalog, service};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lists::{ListedInstance, Window};
+use crate::service::naming::lists::{ListRange, ListedInstance};
 use domain::access::Kind;
 use domain::model::ServiceKey;
 use engine::error::{Error, Result};
@@ -44,23 +44,23 @@ fn detail(call: Call<'_>) -> Result<HandlerOutput> {
     struct DetailJson<'a> {
         service_name: &'a str,
         #[serde(flatten)]
-        shown: ShownJson<'a>,
+        shown: InstanceFieldsJson<'a>,
     }
-    let (service, endpoint, seen) = instance::one(&call)?;
+    let (service, endpoint, seen) = instance::requested_instance(&call)?;
     call.reply(DetailJson {
-        service_name: service.grouped(),
+        service_name: service.grouped_name(),
         // API v2 has no ID here, as recorded from Nacos.
-        shown: ShownJson::of(None, &endpoint, &seen),
+        shown: InstanceFieldsJson::new(None, &endpoint, &seen),
     })
 }
 
 /// POST `/service`: creates a service for the given kind of instances.
 fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let mut set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
-    set.ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
+    let mut set = service::settings(call.services, &call.params, protect_threshold(&call.params)?)?;
+    set.ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .naming
@@ -75,9 +75,9 @@ fn create_service(call: Call<'_>) -> Result<HandlerOutput> {
 /// PUT `/service`.
 fn update_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service()?;
-    let set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
+    let set = service::settings(call.services, &call.params, protect_threshold(&call.params)?)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
+    call.await_and_reply_success(
         async move {
             services
                 .naming
@@ -89,16 +89,16 @@ fn update_service(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-fn threshold(params: &Params<'_>) -> Result<f64> {
+fn protect_threshold(params: &Params<'_>) -> Result<f64> {
     let text = params
         .get("protectThreshold")
         .filter(|text| !text.trim().is_empty());
-    text.map_or(Ok(0.0), number)
+    text.map_or(Ok(0.0), parse_number)
 }
 
 /// GET `/service`.
 fn service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let described = call.services.naming.registry.require_description(&service)?;
     let clusters: BTreeMap<&str, Value> = described
         .clusters
@@ -106,7 +106,7 @@ fn service(call: Call<'_>) -> Result<HandlerOutput> {
         .map(|(name, cluster)| {
             let shown = json!({
                 "clusterName": &**name,
-                "healthChecker": checker(cluster),
+                "healthChecker": health_checker_json(cluster),
                 "metadata": MetadataJson(&cluster.metadata),
                 "hosts": null,
             });
@@ -129,13 +129,13 @@ fn service(call: Call<'_>) -> Result<HandlerOutput> {
 fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let number_or = |name, other| match params.get(name).filter(|text| !text.trim().is_empty()) {
-        Some(text) => number(text),
+        Some(text) => parse_number(text),
         None => Ok(other),
     };
     let size = number_or("pageSize", PAGE_SIZE)?.min(PAGE_SIZE_MAX);
-    let window = Window::of_page(number_or("pageNo", 1)?, size);
+    let window = ListRange::from_page(number_or("pageNo", 1)?, size);
     let (namespace, group) = (call.naming_namespace()?, call.naming_group()?);
-    let visible = call.visible(Kind::Naming, Some(&namespace))?;
+    let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let (count, names) = call
         .services
         .naming
@@ -148,12 +148,12 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/catalog/instances`: instances of all clusters or of one. The list is empty for an unknown service.
 fn instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let service = call.bound_service()?;
-    let window = catalog::bound_window(params)?;
+    let service = call.service_with_spring_errors()?;
+    let window = catalog::required_page_window(params)?;
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
-    let flag = |name| flag_of(params, &[name]).unwrap_or(false);
+    let flag = |name| flag_with_aliases(params, &[name]).unwrap_or(false);
     let (healthy_only, enabled_only) = (flag("healthyOnly"), flag("enabledOnly"));
-    let everything = Window {
+    let everything = ListRange {
         skip: 0,
         take: usize::MAX,
     };
@@ -172,7 +172,7 @@ fn instances(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let wanted: Vec<_> = found.iter().filter(is_wanted).collect();
     let shown = wanted.iter().skip(window.skip).take(window.take);
-    let site = call.services.migration.follow.address();
+    let site = call.services.migration.follow.remote_address();
     let shown: Vec<_> = shown
         .map(|found| InstanceJson::with_site(&service, found, site.as_deref()))
         .collect();

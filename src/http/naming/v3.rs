@@ -7,16 +7,18 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::instance;
-use super::json::{HealthJson, InstanceJson, MetadataJson, WithHealth, checker, selector};
-use super::params::{flag_of, instance_address};
+use super::json::{
+    HealthJson, InstanceJson, InstanceWithHealthJson, MetadataJson, health_checker_json, selector,
+};
+use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_of, page_v3, window};
-use crate::http::reply::coded;
+use crate::http::pages::{PageJson, page_v3, to_page_json, window};
+use crate::http::reply::with_result_code;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::naming;
 use crate::service::naming::lists::{
-    ListedInstance, ListedService, ServiceDescription, ServiceFilter, Window,
+    ListRange, ListedInstance, ListedService, ServiceDescription, ServiceFilter,
 };
 use domain::access::Kind;
 use domain::model::{Page, ServiceKey};
@@ -43,20 +45,20 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/ns/service/selector/types" Checked     Nothing  V3 selector_types;
 };
 
-const EVERYTHING: Window = Window {
+const UNBOUNDED_WINDOW: ListRange = ListRange {
     skip: 0,
     take: usize::MAX,
 };
 
 /// POST `/v3/client/ns/instance`: registers an instance, or keeps it alive (`heartBeat=true`).
 fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
-    if flag_of(&call.params, &["heartBeat"]) != Some(true) {
+    if flag_with_aliases(&call.params, &["heartBeat"]) != Some(true) {
         return instance::register(call);
     }
     let service = call.service()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
-    Ok(HandlerOutput::later(async move {
+    Ok(HandlerOutput::deferred(async move {
         Ok(
             match services
                 .naming
@@ -64,9 +66,9 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
                 .heartbeat(service, endpoint, None)
                 .await?
             {
-                Some(_) => dialect.done("ok"),
+                Some(_) => dialect.success_reply("ok"),
                 // Status 200, as recorded from Nacos. The client then registers the instance.
-                None => coded(StatusCode::OK, 21_003, "instance not found", Value::Null),
+                None => with_result_code(StatusCode::OK, 21_003, "instance not found", Value::Null),
             },
         )
     }))
@@ -75,7 +77,7 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
 /// DELETE `/v3/console/ns/instance`: deregisters a persistent instance. An ephemeral one would be registered again by its
 /// client.
 fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
-    let asks_for_ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
+    let asks_for_ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
     let service = call.service()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
     let is_ephemeral = call.services.naming.registry.has_ephemeral(&service, &endpoint);
@@ -92,9 +94,9 @@ fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
 fn serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service()?;
-    let healthy_only = flag_of(params, &["healthyOnly"]).unwrap_or(false);
+    let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
-    let filter = naming::filter(cluster.unwrap_or_default(), healthy_only)?;
+    let filter = naming::parse_cluster_filter(cluster.unwrap_or_default(), healthy_only)?;
     let view = call.services.naming.registry.view(&service, &filter)?;
     call.reply(instance_json(&service, &view.hosts, None))
 }
@@ -113,8 +115,8 @@ fn instance_json<'a>(
 
 /// GET `/instance`.
 fn detail(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, endpoint, seen) = instance::one(&call)?;
-    call.reply(InstanceJson::of(&service, &(endpoint, seen)).without_id())
+    let (service, endpoint, seen) = instance::requested_instance(&call)?;
+    call.reply(InstanceJson::new(&service, &(endpoint, seen)).without_id())
 }
 
 /// The instances that match a request of an operator, including disabled ones.
@@ -122,12 +124,12 @@ fn matching_instances(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedI
     let params = &call.params;
     let service = call.service()?;
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
-    let healthy_only = flag_of(params, &["healthyOnly"]).unwrap_or(false);
+    let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let found = call
         .services
         .naming
         .registry
-        .find_instances(&service, cluster, EVERYTHING);
+        .find_instances(&service, cluster, UNBOUNDED_WINDOW);
     let found = found.map(|(_, mut found)| {
         found.retain(|(_, seen)| seen.healthy || !healthy_only);
         found
@@ -136,9 +138,9 @@ fn matching_instances(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedI
 }
 
 /// In some lists, an unknown service is reported as an error of the server, as recorded from Nacos.
-fn not_found(error: Error) -> Result<HandlerOutput> {
+fn service_not_found_reply(error: Error) -> Result<HandlerOutput> {
     match error {
-        Error::NotFound(text) => Ok(HandlerOutput::Ready(coded(
+        Error::NotFound(text) => Ok(HandlerOutput::Ready(with_result_code(
             StatusCode::NOT_FOUND,
             30_000,
             "server error",
@@ -152,10 +154,10 @@ fn not_found(error: Error) -> Result<HandlerOutput> {
 fn instances(call: Call<'_>) -> Result<HandlerOutput> {
     match matching_instances(&call)? {
         (service, Ok(found)) => {
-            let site = call.services.migration.follow.address();
+            let site = call.services.migration.follow.remote_address();
             call.reply(instance_json(&service, &found, site.as_deref()))
         }
-        (_, Err(error)) => not_found(error),
+        (_, Err(error)) => service_not_found_reply(error),
     }
 }
 
@@ -168,32 +170,35 @@ fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
             let last = first.saturating_add(page.size).min(found.len());
             let items = found.get(first..last).unwrap_or_default().to_vec();
             let services = Arc::clone(call.services);
-            call.reply_later(async move {
+            call.reply_async(async move {
                 let keys: Vec<_> = items
                     .iter()
                     .map(|(endpoint, _)| (service.clone(), endpoint.clone()))
                     .collect();
-                let (health, now_ms) = (services.naming.health.of(&keys).await, clock::wall_ms());
-                let site = services.migration.follow.address();
+                let (health, now_ms) = (
+                    services.naming.health.cluster_reports(&keys).await,
+                    clock::wall_ms(),
+                );
+                let site = services.migration.follow.remote_address();
                 let places: Vec<_> = items.iter().map(|(endpoint, _)| endpoint).collect();
                 let until = services.naming.registry.reenable_times(&service, &places);
                 let shown = instance_json(&service, &items, site.as_deref())
                     .into_iter()
                     .zip(&health);
                 let shown = shown.zip(until).map(|((instance, report), until_ms)| {
-                    let mut shown = json!(WithHealth {
+                    let mut shown = json!(InstanceWithHealthJson {
                         instance,
-                        health: HealthJson::of(report, now_ms),
+                        health: HealthJson::new(report, now_ms),
                     });
                     if let (Some(fields), Some(until_ms)) = (shown.as_object_mut(), until_ms) {
                         fields.insert("untilMs".to_owned(), until_ms.into());
                     }
                     shown
                 });
-                Ok(page_of(page, found.len(), shown.collect()))
+                Ok(to_page_json(page, found.len(), shown.collect()))
             })
         }
-        (_, Err(error)) => not_found(error),
+        (_, Err(error)) => service_not_found_reply(error),
     }
 }
 
@@ -201,7 +206,7 @@ fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
 fn cluster(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
     json!({
         "clusterName": name,
-        "healthChecker": checker(cluster),
+        "healthChecker": health_checker_json(cluster),
         "healthyCheckPort": cluster.check_port,
         "useInstancePortForCheck": cluster.use_instance_port,
         "metadata": MetadataJson(&cluster.metadata),
@@ -211,12 +216,12 @@ fn cluster(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
 
 /// GET `/service`.
 fn service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.bound_service()?;
+    let service = call.service_with_spring_errors()?;
     let described = match call.services.naming.registry.describe(&service) {
         Some(described) => described,
         None if call.is_for_console() => {
-            let text = format!("service {} is not found!", service.grouped());
-            return not_found(Error::NotFound(text));
+            let text = format!("service {} is not found!", service.grouped_name());
+            return service_not_found_reply(Error::NotFound(text));
         }
         None => call.services.naming.registry.require_description(&service)?,
     };
@@ -239,7 +244,7 @@ fn service(call: Call<'_>) -> Result<HandlerOutput> {
 /// An item of the list of services (`ServiceView`).
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ViewJson<'a> {
+struct ServiceViewJson<'a> {
     name: &'a str,
     group_name: &'a str,
     cluster_count: usize,
@@ -249,9 +254,9 @@ struct ViewJson<'a> {
     trigger_flag: &'static str,
 }
 
-impl<'a> From<&'a ListedService> for ViewJson<'a> {
-    fn from(listed: &'a ListedService) -> ViewJson<'a> {
-        ViewJson {
+impl<'a> From<&'a ListedService> for ServiceViewJson<'a> {
+    fn from(listed: &'a ListedService) -> ServiceViewJson<'a> {
+        ServiceViewJson {
             name: listed.service.name(),
             group_name: listed.service.group(),
             cluster_count: listed.tally.clusters,
@@ -266,10 +271,10 @@ impl<'a> From<&'a ListedService> for ViewJson<'a> {
 /// case-insensitive.
 fn services(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, page) = (call.naming_namespace()?, page_v3(&call.params)?);
-    let visible = call.visible(Kind::Naming, Some(&namespace))?;
+    let visible = call.visibility_filter(Kind::Naming, Some(&namespace))?;
     let params = &call.params;
     let text = |name: &str| params.get(name).map(str::trim).unwrap_or_default().to_owned();
-    let flag = |name| flag_of(params, &[name]).unwrap_or(false);
+    let flag = |name| flag_with_aliases(params, &[name]).unwrap_or(false);
     let wanted = ServiceFilter {
         name: text("serviceNameParam"),
         group: text("groupNameParam"),
@@ -278,7 +283,7 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
         ignores_case: flag("ignoreCase"),
     };
     let with_instances = flag("withInstances");
-    call.reply_listing(move |services, list| {
+    call.reply_with_list(move |services, list| {
         let (count, found) =
             services
                 .naming
@@ -286,16 +291,21 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
                 .find_services(&namespace, &wanted, window(page), &visible);
         let found = Page::new(page, count, found);
         if with_instances {
-            let shown = PageJson::lazy(&found, |listed| with_hosts(services, &listed.service));
+            let shown = PageJson::lazy(&found, |listed| {
+                service_with_hosts_json(services, &listed.service)
+            });
             return list.reply(shown);
         }
-        list.reply(PageJson::lazy(&found, ViewJson::from))
+        list.reply(PageJson::lazy(&found, ServiceViewJson::from))
     })
 }
 
 /// A service with its instances. Settings of the service itself are omitted, as recorded from Nacos.
-fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
-    let found = services.naming.registry.find_instances(service, None, EVERYTHING);
+fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
+    let found = services
+        .naming
+        .registry
+        .find_instances(service, None, UNBOUNDED_WINDOW);
     let found = found.map(|(_, found)| found).unwrap_or_default();
     let ServiceDescription { set, clusters, .. } =
         services
@@ -307,7 +317,7 @@ fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
                 set: Default::default(),
                 clusters: Default::default(),
             });
-    let site = services.migration.follow.address();
+    let site = services.migration.follow.remote_address();
     let mut shown = Map::new();
     for (name, set) in &clusters {
         let hosts: Vec<_> = found.iter().filter(|(place, _)| place.cluster == *name).collect();
@@ -337,10 +347,10 @@ fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
 fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, page) = (call.bound_service()?, page_v3(&call.params)?);
-    let everywhere = flag_of(&call.params, &["aggregation"]).unwrap_or(true);
+    let (service, page) = (call.service_with_spring_errors()?, page_v3(&call.params)?);
+    let everywhere = flag_with_aliases(&call.params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
-    call.reply_later(async move {
+    call.reply_async(async move {
         let first = page.offset().saturating_add(page.size);
         let found = match everywhere {
             true => {
@@ -363,7 +373,7 @@ fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
                 "appName": one.app,
             })
         });
-        Ok(page_of::<Value>(page, found.count, shown.collect()))
+        Ok(to_page_json::<Value>(page, found.count, shown.collect()))
     })
 }
 
@@ -374,7 +384,7 @@ fn selector_types(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/ops/switches`. Some switches are named differently than in earlier API versions.
 fn switches(call: Call<'_>) -> Result<HandlerOutput> {
-    const RENAMED: &[(&str, &str)] = &[
+    const RENAMED_SWITCHES: &[(&str, &str)] = &[
         ("pushCVersion", "pushVersionOfC"),
         ("pushCSharpVersion", "pushVersionOfCsharp"),
         ("pushGoVersion", "pushVersionOfGo"),
@@ -383,7 +393,7 @@ fn switches(call: Call<'_>) -> Result<HandlerOutput> {
     ];
     let mut shown = serde_json::to_value(&**call.services.naming.registry.switches()).unwrap_or_default();
     if let Some(shown) = shown.as_object_mut() {
-        for (before, now) in RENAMED {
+        for (before, now) in RENAMED_SWITCHES {
             if let Some(value) = shown.remove(*before) {
                 shown.insert((*now).to_owned(), value);
             }

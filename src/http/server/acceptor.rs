@@ -20,7 +20,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
 use super::Port;
-use super::listener::ACCEPT_RETRY;
+use super::listener::ACCEPT_RETRY_DELAY;
 use crate::http::cluster::operation::probe_while_starting;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::router::{self, RouteMatch};
@@ -32,7 +32,7 @@ use engine::tls::{TLS_HANDSHAKE_BYTE, Tls};
 const CONNECTIONS_MAX: usize = 512;
 /// Maximum number of connections that wait for startup. Additional ones get 503 immediately, so that slots remain for
 /// probes.
-const WAITING_MAX: usize = 256;
+const WAITING_CONNECTIONS_MAX: usize = 256;
 /// How long a request waits for startup. A bootstrapping node with a cluster token first waits 5 s for peers to
 /// connect.
 const STARTUP_WAIT: Duration = Duration::from_secs(10);
@@ -62,7 +62,7 @@ impl Default for Startup {
 
 impl Startup {
     /// Records what the node is currently doing or waiting for.
-    pub fn set(&self, reason: &str) {
+    pub fn set_status(&self, reason: &str) {
         self.reason.send_replace(Some(reason.to_owned()));
     }
 
@@ -72,7 +72,7 @@ impl Startup {
     }
 }
 
-type Accepted = (TcpStream, SocketAddr);
+type AcceptedHttpSocket = (TcpStream, SocketAddr);
 
 /// A listener, with the connections that waited for startup.
 #[derive(Debug)]
@@ -80,8 +80,8 @@ pub struct HttpAcceptor {
     listener: TcpListener,
     pub(super) port: Port,
     connections: Arc<Semaphore>,
-    admit: mpsc::Sender<Accepted>,
-    admitted: mpsc::Receiver<Accepted>,
+    admit: mpsc::Sender<AcceptedHttpSocket>,
+    admitted: mpsc::Receiver<AcceptedHttpSocket>,
 }
 
 impl HttpAcceptor {
@@ -98,7 +98,7 @@ impl HttpAcceptor {
     }
 
     /// The next connection of a node that has started. Cancel safe.
-    pub(super) async fn accept(&mut self) -> io::Result<Accepted> {
+    pub(super) async fn accept(&mut self) -> io::Result<AcceptedHttpSocket> {
         tokio::select! {
             biased;
             Some(accepted) = self.admitted.recv() => Ok(accepted),
@@ -114,14 +114,14 @@ impl HttpAcceptor {
         loop {
             let permit = Arc::clone(&self.connections).acquire_owned().await;
             let Ok(accepted) = self.listener.accept().await else {
-                tokio::time::sleep(ACCEPT_RETRY).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             };
             let early = EarlyConnection {
                 reason: startup.reason.subscribe(),
                 tls: tls.cloned(),
                 admit: self.admit.clone(),
-                may_wait: CONNECTIONS_MAX - self.connections.available_permits() <= WAITING_MAX,
+                may_wait: CONNECTIONS_MAX - self.connections.available_permits() <= WAITING_CONNECTIONS_MAX,
             };
             drop(startup.tasks.spawn(async move {
                 if let Err(error) = early.serve(accepted).await {
@@ -137,12 +137,12 @@ impl HttpAcceptor {
 struct EarlyConnection {
     reason: watch::Receiver<Option<String>>,
     tls: Option<Arc<Tls>>,
-    admit: mpsc::Sender<Accepted>,
+    admit: mpsc::Sender<AcceptedHttpSocket>,
     may_wait: bool,
 }
 
 impl EarlyConnection {
-    async fn serve(mut self, (socket, peer): Accepted) -> io::Result<()> {
+    async fn serve(mut self, (socket, peer): AcceptedHttpSocket) -> io::Result<()> {
         let mut head = [0; 128];
         // A client may open a connection long before it sends a request.
         let peeked = timeout(CLIENT_TIMEOUT, socket.peek(&mut head)).await;
@@ -163,8 +163,10 @@ impl EarlyConnection {
             return sent.map_err(|_stopped| io::ErrorKind::ConnectionAborted.into());
         };
         match tls {
-            Some(tls) => answer(timeout(CLIENT_TIMEOUT, tls.accept(socket)).await??, &reason).await,
-            None => answer(socket, &reason).await,
+            Some(tls) => {
+                respond_and_close(timeout(CLIENT_TIMEOUT, tls.accept(socket)).await??, &reason).await
+            }
+            None => respond_and_close(socket, &reason).await,
         }
     }
 }
@@ -177,9 +179,9 @@ fn is_probe(head: &[u8]) -> bool {
 }
 
 /// Responds to one request and closes the connection.
-async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, reason: &str) -> io::Result<()> {
+async fn respond_and_close(stream: impl AsyncRead + AsyncWrite + Unpin, reason: &str) -> io::Result<()> {
     let service = service_fn(|request: http::Request<hyper::body::Incoming>| {
-        let reply = reply_to(request.method(), request.uri().path(), reason);
+        let reply = startup_reply(request.method(), request.uri().path(), reason);
         std::future::ready(Ok::<_, Infallible>(reply))
     });
     let mut builder = http1::Builder::new();
@@ -191,7 +193,7 @@ async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, reason: &str) -> io
         .map_err(io::Error::other)
 }
 
-fn reply_to(method: &Method, path: &str, reason: &str) -> Reply {
+fn startup_reply(method: &Method, path: &str, reason: &str) -> Reply {
     match router::find(method, path) {
         RouteMatch::Route(_, route, _) => probe_while_starting(route, reason)
             .unwrap_or_else(|| route.dialect.render(&Error::Unavailable(reason.to_owned()))),

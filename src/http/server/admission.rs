@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::header::{CONNECTION, HeaderValue};
 
-use crate::http::dialect::failure;
+use crate::http::dialect::error_reply;
 use crate::http::guard;
 use crate::http::naming::heartbeat;
 use crate::http::reply::Reply;
@@ -19,23 +19,23 @@ use crate::service::clients::busiest::ClientCounterKey;
 /// The response that rejects the request.
 pub(super) async fn wait(
     call: &Call<'_>,
-    seat: &ConnectionSlot,
+    slot: &ConnectionSlot,
     tally: ClientCounterKey,
 ) -> Result<Duration, Box<Reply>> {
     let (access, admission) = (&call.services.access, &call.services.clients.admission);
-    let lifeline = exempt_request(call).filter(|lifeline| admission.try_exempt(seat, *lifeline));
-    let client = client(call.request);
+    let lifeline = exempt_request(call).filter(|lifeline| admission.try_exempt(slot, *lifeline));
+    let client = admission_client(call.request);
     let who = match &call.who {
-        Identity::Nobody => access.bearer(guard::token(call), client.address).await,
+        Identity::Nobody => access.token_identity(guard::token(call), client.address).await,
         who => who.clone(),
     };
     // Administrators must be able to log in, or they could lock themselves out. Failed logins have a separate limit.
     let is_administrator = access.is_administrator(&who) || is_login(call.route);
     if lifeline.is_none()
         && !is_administrator
-        && let Err(error) = admission.check_connection(seat, || tally)
+        && let Err(error) = admission.check_connection(slot, || tally)
     {
-        let mut reply = failure(call.route.dialect, &error);
+        let mut reply = error_reply(call.route.dialect, &error);
         reply
             .headers_mut()
             .insert(CONNECTION, HeaderValue::from_static("close"));
@@ -53,13 +53,13 @@ pub(super) async fn wait(
         tally,
     };
     // An HTTP/1 connection has one request at a time, so no other request waits for this permit.
-    let turn = admission.admit(seat, &arrival).await;
+    let turn = admission.admit(slot, &arrival).await;
     turn.map(|turn| turn.waited)
-        .map_err(|error| Box::new(failure(call.route.dialect, &error)))
+        .map_err(|error| Box::new(error_reply(call.route.dialect, &error)))
 }
 
 /// The client that a request is accounted to.
-pub(super) fn client(request: &crate::http::request::Request) -> Client {
+pub(super) fn admission_client(request: &crate::http::request::Request) -> Client {
     Client {
         address: guard::address(request),
         connection: None,
@@ -91,10 +91,10 @@ fn exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
     }
     let is_upkeep = match verb {
         Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
-        Verb::Put if path.ends_with("/instance/beat") => heartbeat::is_known(call),
+        Verb::Put if path.ends_with("/instance/beat") => heartbeat::is_for_registered_instance(call),
         Verb::Put => path.ends_with("/endpoints/heartbeat"),
         Verb::Post if path == "/v3/client/ns/instance" => {
-            call.params.flag("heartBeat") == Ok(Some(true)) && heartbeat::is_known(call)
+            call.params.flag("heartBeat") == Ok(Some(true)) && heartbeat::is_for_registered_instance(call)
         }
         Verb::Post | Verb::Get | Verb::Patch => false,
     };

@@ -15,10 +15,10 @@ use crate::http::reply::{self, Reply, TEXT};
 use crate::http::router::RouteMatch;
 
 /// Limits the total size of request bodies that are being read in this process.
-static BODIES: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(BODIES_BYTES_MAX);
+static BODY_MEMORY_BUDGET: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(BODIES_BYTES_MAX);
 
 /// How much of the body was read from the connection.
-pub(super) struct Read {
+pub(super) struct BodyReadProgress {
     /// Declared length; `None` for a chunked body.
     pub(super) announced: Option<u64>,
     pub(super) to_the_end: bool,
@@ -43,9 +43,9 @@ pub(super) fn body_rejection(status: StatusCode, text: &'static str) -> BodyReje
 
 impl BodyRejection {
     /// The error response in the format of the route, or as plain text if no route matches.
-    pub(super) fn answer(self, found: RouteMatch) -> Reply {
+    pub(super) fn into_reply(self, found: RouteMatch) -> Reply {
         match found {
-            RouteMatch::Route(_, route, _) => route.dialect.refuse(self.status, self.text),
+            RouteMatch::Route(_, route, _) => route.dialect.rejection_reply(self.status, self.text),
             RouteMatch::OtherMethod(_) | RouteMatch::Nothing => {
                 reply::reply(self.status, Some(TEXT), self.text)
             }
@@ -57,7 +57,7 @@ impl BodyRejection {
 pub(super) async fn read_body(
     mut body: Incoming,
     headers: &HeaderMap,
-    read: &mut Read,
+    read: &mut BodyReadProgress,
 ) -> std::result::Result<Bytes, BodyRejection> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
@@ -76,7 +76,7 @@ pub(super) async fn read_body(
     let expected = announced.unwrap_or(BODY_BYTES_MAX);
     let _room = if expected > BODY_SMALL_BYTES_MAX {
         // Each permit stands for one byte. 32 MiB fits into u32.
-        match BODIES.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
+        match BODY_MEMORY_BUDGET.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
             Ok(room) => Some(room),
             Err(_) => {
                 let text = "too many concurrent large requests: nothing was done, try again";

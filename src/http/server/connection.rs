@@ -20,24 +20,24 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Port;
-use super::body::{BodyRejection, Read, body_rejection, declared_length, read_body};
+use super::body::{BodyReadProgress, BodyRejection, body_rejection, declared_length, read_body};
 use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
-use super::proxying::Proxying;
-use super::wire::{Exchange, LongQuery, Wire};
+use super::proxying::ProxyInfo;
+use super::wire::{HttpConnectionState, HttpSocketAdapter, LongQuery};
 use super::{admission, upload};
 use crate::api_code::quoted;
 use crate::http::consistency;
-use crate::http::dialect::{Dialect, failure};
+use crate::http::dialect::{Dialect, error_reply};
 use crate::http::expensive;
 use crate::http::file::Upload;
 use crate::http::form::Params;
 use crate::http::guard::{self, CallerPermissions};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::admission::naming_rejection;
-use crate::http::reply::{self, JSON, Reply, TEXT, coded};
-use crate::http::request::{Request, without_context};
+use crate::http::reply::{self, JSON, Reply, TEXT, with_result_code};
+use crate::http::request::{Request, strip_context_path};
 use crate::http::router::{self, RouteMatch};
-use crate::http::routes::{Call, Needs, Route, Verb};
+use crate::http::routes::{Call, RequiredData, Route, Verb};
 use crate::service::Services;
 use crate::service::access::Identity;
 use crate::service::clients::admission::ConnectionSlot;
@@ -51,16 +51,16 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
     peer: SocketAddr,
     port: Port,
-    seat: &ConnectionSlot,
+    slot: &ConnectionSlot,
     services: Arc<Services>,
     shutdown: Shutdown,
 ) {
-    let exchange = Arc::new(Exchange::new(clock::now()));
-    let io = TokioIo::new(Wire::new(socket, Arc::clone(&exchange)));
+    let exchange = Arc::new(HttpConnectionState::new(clock::now()));
+    let io = TokioIo::new(HttpSocketAdapter::new(socket, Arc::clone(&exchange)));
     let service = service_fn(move |request| {
         let (services, exchange) = (Arc::clone(&services), Arc::clone(&exchange));
         async move {
-            Ok::<_, Infallible>(handle_one_request(&services, &exchange, seat, peer, port, request).await)
+            Ok::<_, Infallible>(handle_one_request(&services, &exchange, slot, peer, port, request).await)
         }
     });
     let mut hyper = http1::Builder::new();
@@ -80,7 +80,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
             }
             return;
         }
-        () = shutdown.begun() => {}
+        () = shutdown.wait_for_signal() => {}
     }
     connection.as_mut().graceful_shutdown();
     drop(connection.await);
@@ -89,19 +89,19 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
 /// Reads, routes, handles and counts one request.
 async fn handle_one_request(
     services: &Arc<Services>,
-    exchange: &Exchange,
-    seat: &ConnectionSlot,
+    exchange: &HttpConnectionState,
+    slot: &ConnectionSlot,
     peer: SocketAddr,
     port: Port,
     request: http::Request<Incoming>,
 ) -> Reply {
     let started = clock::now();
-    exchange.begin();
+    exchange.begin_request();
     let counts = &services.operation.metrics.http;
-    let in_flight = InFlight::new(services);
+    let in_flight = InFlightGuard::new(services);
     let (head, body) = request.into_parts();
     let found = match router::find(&head.method, head.uri.path()) {
-        RouteMatch::Route(_, route, _) | RouteMatch::OtherMethod(route) if !port.serves(route) => {
+        RouteMatch::Route(_, route, _) | RouteMatch::OtherMethod(route) if !port.serves_route(route) => {
             RouteMatch::Nothing
         }
         found => found,
@@ -109,17 +109,21 @@ async fn handle_one_request(
     let logged =
         tracing::enabled!(tracing::Level::DEBUG).then(|| (head.method.clone(), head.uri.path().to_owned()));
     let long_query = exchange.take_long_query();
-    let mut read = Read {
+    let mut read = BodyReadProgress {
         announced: Some(0),
         to_the_end: body.is_end_stream(),
     };
-    let mut reply = match admit(&head, long_query) {
-        Err(refusal) => refusal.answer(found),
+    let mut reply = match check_head_limits(&head, long_query) {
+        Err(refusal) => refusal.into_reply(found),
         Ok(long_query) => match read_form(services, found, body, &head.headers, &mut read).await {
-            Err(refusal) => refusal.answer(found),
+            Err(refusal) => refusal.into_reply(found),
             Ok((body, upload)) => {
                 let request = Request {
-                    proxying: Proxying::of(&head.headers, peer.ip(), &services.node.trusted.proxies),
+                    proxying: ProxyInfo::from_headers(
+                        &head.headers,
+                        peer.ip(),
+                        &services.node.trusted.proxies,
+                    ),
                     method: head.method,
                     uri: head.uri,
                     headers: head.headers,
@@ -128,7 +132,7 @@ async fn handle_one_request(
                     long_query,
                     peer,
                 };
-                answer(services, seat, found, request).await
+                admit_and_handle(services, slot, found, request).await
             }
         },
     };
@@ -150,7 +154,7 @@ async fn handle_one_request(
         reply.status().as_u16(),
         ended.saturating_duration_since(started),
     );
-    exchange.end(read.announced.filter(|_| read.to_the_end), ended);
+    exchange.end_request(read.announced.filter(|_| read.to_the_end), ended);
     reply
 }
 
@@ -165,23 +169,23 @@ fn log(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply
 
 /// Counts a request while it is served. If the client closes its connection, the request's future is dropped, and this
 /// guard with it.
-struct InFlight<'a>(&'a Services);
+struct InFlightGuard<'a>(&'a Services);
 
-impl InFlight<'_> {
-    fn new(services: &Services) -> InFlight<'_> {
+impl InFlightGuard<'_> {
+    fn new(services: &Services) -> InFlightGuard<'_> {
         services.operation.metrics.http.in_flight.fetch_add(1, Relaxed);
-        InFlight(services)
+        InFlightGuard(services)
     }
 }
 
-impl Drop for InFlight<'_> {
+impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
         self.0.operation.metrics.http.in_flight.fetch_sub(1, Relaxed);
     }
 }
 
 /// Checks the limits for the request line and headers.
-fn admit(
+fn check_head_limits(
     head: &http::request::Parts,
     long_query: Option<LongQuery>,
 ) -> std::result::Result<Option<Bytes>, BodyRejection> {
@@ -217,7 +221,7 @@ async fn read_form(
     found: RouteMatch,
     body: Incoming,
     headers: &HeaderMap,
-    read: &mut Read,
+    read: &mut BodyReadProgress,
 ) -> std::result::Result<(Bytes, Option<Upload>), BodyRejection> {
     let route = if let RouteMatch::Route(_, route, _) = found {
         Some(route)
@@ -234,9 +238,14 @@ async fn read_form(
 }
 
 /// The response to a request whose handler has failed. `rights` is set if the handler has checked permissions.
-fn failed(route: &Route, path: &str, rights: Option<&CallerPermissions>, error: &Error) -> Reply {
+fn handler_error_reply(
+    route: &Route,
+    path: &str,
+    rights: Option<&CallerPermissions>,
+    error: &Error,
+) -> Reply {
     let Error::Denied(denied) = *error else {
-        return failure(route.dialect, error);
+        return error_reply(route.dialect, error);
     };
     if let Some(rights) = rights {
         rights.record_rejected(denied);
@@ -247,10 +256,10 @@ fn failed(route: &Route, path: &str, rights: Option<&CallerPermissions>, error: 
 /// Calls the handler of a route, unless the registry currently rejects such requests.
 fn handle(call: Call<'_>) -> Result<HandlerOutput> {
     let route = call.route;
-    if route.needs == Needs::Registry
+    if route.needs == RequiredData::Registry
         && let Some((status, text)) = naming_rejection(call.services, call.request, route.verb == Verb::Get)
     {
-        return Ok(HandlerOutput::Ready(route.dialect.refuse(status, &text)));
+        return Ok(HandlerOutput::Ready(route.dialect.rejection_reply(status, &text)));
     }
     #[cfg(feature = "openapi")]
     let call = crate::http::openapi::record_parameters(call);
@@ -258,9 +267,9 @@ fn handle(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Admits a request, calls its handler and renders the result.
-async fn answer(
+async fn admit_and_handle(
     services: &Arc<Services>,
-    seat: &ConnectionSlot,
+    slot: &ConnectionSlot,
     found: RouteMatch,
     request: Request,
 ) -> Reply {
@@ -269,20 +278,24 @@ async fn answer(
         RouteMatch::OtherMethod(route) => return wrong_method_reply(route, &request),
         RouteMatch::Nothing => return not_found_reply(&request),
     };
-    let (tally, client) = (count(services, route, &request), admission::client(&request));
-    if matches!(route.needs, Needs::Log | Needs::Leader)
+    let (tally, client) = (
+        count_client_request(services, route, &request),
+        admission::admission_client(&request),
+    );
+    if matches!(route.needs, RequiredData::Log | RequiredData::Leader)
         && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
     {
-        return failure(route.dialect, &not_yet);
+        return error_reply(route.dialect, &not_yet);
     }
     let params = match params(route, &request) {
         Ok(params) => params,
-        Err(error) => return failure(route.dialect, &error),
+        Err(error) => return error_reply(route.dialect, &error),
     };
-    let ((who, authorization), mut refusal) = match guard::admit(services, route, &request, &params).await {
-        Ok(admitted) => (admitted, None),
-        Err(refusal) => ((Identity::Nobody, None), Some(refusal)),
-    };
+    let ((who, authorization), mut refusal) =
+        match guard::authorize_request(services, route, &request, &params).await {
+            Ok(admitted) => (admitted, None),
+            Err(refusal) => ((Identity::Nobody, None), Some(refusal)),
+        };
     let mut call = Call {
         services,
         route,
@@ -296,22 +309,22 @@ async fn answer(
     // A flood of unauthorized requests is throttled like any other. Boxed, because few requests need it.
     let admission = &services.clients.admission;
     if admission.is_needed() {
-        let waited = Box::pin(admission::wait(&call, seat, tally)).await;
+        let waited = Box::pin(admission::wait(&call, slot, tally)).await;
         refusal = refusal.or(waited.map(|waited| call.waited = waited).err());
     }
     if let Some(refusal) = refusal {
         return *refusal;
     }
     if let Err(lagging) = consistency::check_not_lagging(&call) {
-        return failure(route.dialect, &lagging);
+        return error_reply(route.dialect, &lagging);
     }
     if consistency::must_catch_up(&call)
         && let Err(error) = Box::pin(services.configs.catch_up()).await
     {
-        return failure(route.dialect, &error);
+        return error_reply(route.dialect, &error);
     }
     let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
-    let rights = guard::is_checked_by_handler(&call).then(|| call.rights());
+    let rights = guard::is_checked_by_handler(&call).then(|| call.permissions());
     let called = catch_unwind(AssertUnwindSafe(|| handle(call)));
     // The request is dropped before waiting: a long poll may last half a minute, and its body may have 32 MiB.
     let uri = request.uri.clone();
@@ -322,8 +335,9 @@ async fn answer(
         Ok(Err(error)) => Ok(Err(error)),
         Err(_panic) => Err(()),
     };
-    let result = result.unwrap_or_else(|()| Err(panicked(services, route)));
-    let reply = result.unwrap_or_else(|error| failed(route, uri.path(), rights.as_ref(), &error));
+    let result = result.unwrap_or_else(|()| Err(handler_panic_error(services, route)));
+    let reply =
+        result.unwrap_or_else(|error| handler_error_reply(route, uri.path(), rights.as_ref(), &error));
     if let Some((who, from)) = audited {
         let (user, method, status) = (who.name(), route.verb.as_str(), reply.status().as_u16());
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
@@ -337,7 +351,7 @@ async fn answer(
 }
 
 /// Counts the request for the list of the busiest clients.
-fn count(services: &Services, route: &'static Route, request: &Request) -> ClientCounterKey {
+fn count_client_request(services: &Services, route: &'static Route, request: &Request) -> ClientCounterKey {
     let counted = CountedRequest {
         from: guard::address(request),
         client: request.header("user-agent").unwrap_or_default(),
@@ -351,7 +365,7 @@ fn count(services: &Services, route: &'static Route, request: &Request) -> Clien
 fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
     let params = request.params()?.of(route.dialect.version());
     if route.rejects_ambiguous_params()
-        && let Some(name) = params.ambiguous()
+        && let Some(name) = params.first_ambiguous_param()
     {
         let text = format!("Param '{}' is illegal, it must be a single text.", quoted(name));
         return Err(Error::Invalid(text));
@@ -359,7 +373,7 @@ fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
     Ok(params)
 }
 
-fn panicked(services: &Services, route: &Route) -> Error {
+fn handler_panic_error(services: &Services, route: &Route) -> Error {
     services.operation.metrics.http.panics.fetch_add(1, Relaxed);
     tracing::error!(path = route.path, "request handler panicked");
     Error::Internal("internal server error; the outcome of the request is unknown".to_owned())
@@ -384,7 +398,7 @@ fn wrong_method_reply(route: &Route, request: &Request) -> Reply {
         Dialect::V1Naming => not_found_reply(request),
         dialect => dialect.render_wrong_method(request.method.as_str(), request.uri.path()),
     };
-    let allowed = router::allowed(request.uri.path());
+    let allowed = router::allowed_methods(request.uri.path());
     if let Ok(allowed) = HeaderValue::try_from(allowed) {
         reply.headers_mut().insert(ALLOW, allowed);
     }
@@ -393,20 +407,20 @@ fn wrong_method_reply(route: &Route, request: &Request) -> Reply {
 
 fn not_found_reply(request: &Request) -> Reply {
     let path = request.uri.path();
-    if without_context(path).starts_with("/v1/ns/") {
+    if strip_context_path(path).starts_with("/v1/ns/") {
         let (method, path) = (request.method.as_str(), quoted(path));
         let text = format!("no such api:{}:{path}", quoted(method));
         return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT), text);
     }
-    if is_ai_path(without_context(path)) {
-        return coded(
+    if is_ai_path(strip_context_path(path)) {
+        return with_result_code(
             StatusCode::NOT_IMPLEMENTED,
             501,
             "this AI registry API is not supported by this server",
             (),
         );
     }
-    let message = if without_context(path).starts_with("/v3/") {
+    let message = if strip_context_path(path).starts_with("/v3/") {
         format!(
             "No endpoint {} {}.",
             quoted(request.method.as_str()),

@@ -8,7 +8,7 @@ pub(in crate::http) const BODY_BYTES_MAX: usize = 32 << 20;
 /// Maximum size of an uploaded config archive, in bytes. Larger files get 413.
 pub(in crate::http) const UPLOAD_BYTES_MAX: usize = 1 << 30;
 /// Forms with a file above this size, in bytes, are written to disk.
-pub(in crate::http) const UPLOAD_FROM_BYTES: usize = 4 << 20;
+pub(in crate::http) const DISK_UPLOAD_THRESHOLD_BYTES: usize = 4 << 20;
 /// Maximum number of concurrent uploads to disk. Additional ones get 503.
 pub(in crate::http) const UPLOADS_MAX: usize = 4;
 /// Maximum length of a POST or PUT request line, in bytes. Old Python clients publish configs in the query. Longer

@@ -23,7 +23,7 @@ use engine::shutdown::Shutdown;
 use engine::tls::{TLS_HANDSHAKE_BYTE, Tls};
 
 /// Delay after a failed accept. The usual cause is running out of file descriptors.
-pub(super) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+pub(super) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Minimum interval between two log lines about rejected connections.
 const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Response to connections beyond the limit.
@@ -39,7 +39,7 @@ const DRAIN_BYTES_MAX: u64 = 1 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Serves HTTP on a listener, and also HTTPS if `tls` is given, until `shutdown` is triggered. After that, no
-/// connections are accepted, and each open one closes after its current request ([`Shutdown::drained`] waits for them).
+/// connections are accepted, and each open one closes after its current request ([`Shutdown::wait_for_tasks`] waits for them).
 /// All ports share `files`.
 ///
 /// # Cancel safety
@@ -53,7 +53,7 @@ pub async fn serve(
 ) {
     let (mut failures, mut refusals) = (RejectionLogLimiter::default(), RejectionLogLimiter::default());
     let port = listener.port;
-    let mut stop = std::pin::pin!(shutdown.begun());
+    let mut stop = std::pin::pin!(shutdown.wait_for_signal());
     for turn in (0..ACCEPTS_PER_YIELD).rev().cycle() {
         // During a connection storm, connections wait in the listen backlog, which costs nothing.
         if turn == 0 {
@@ -70,11 +70,11 @@ pub async fn serve(
             Err(error) if is_client_error(&error) => continue,
             Err(error) => {
                 counts.accept_errors.fetch_add(1, Relaxed);
-                if let Some(silent) = failures.note(clock::now()) {
+                if let Some(silent) = failures.record_rejection(clock::now()) {
                     let why = process::accept_error_message(&error);
                     tracing::warn!(silent, "failed to accept HTTP connections: {why}");
                 }
-                tokio::time::sleep(ACCEPT_RETRY).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             }
         };
@@ -83,7 +83,7 @@ pub async fn serve(
             Err(reason) => {
                 counts.refused.fetch_add(1, Relaxed);
                 reject_connection(&socket);
-                if let Some(silent) = refusals.note(clock::now()) {
+                if let Some(silent) = refusals.record_rejection(clock::now()) {
                     tracing::warn!(%peer, silent, "rejected HTTP connection: {reason}");
                 }
                 continue;
@@ -115,18 +115,22 @@ async fn serve_tls_or_plaintext(
     tls: &Tls,
     peer: SocketAddr,
     port: Port,
-    seat: &ConnectionSlot,
+    slot: &ConnectionSlot,
     services: Arc<Services>,
     ending: Shutdown,
 ) {
-    match tokio::time::timeout(HEAD_TIMEOUT, encrypted(socket, tls)).await {
-        Ok(Ok(Encrypted::Yes(stream))) => {
-            connection::serve(*stream, peer, port, seat, services, ending).await
+    match tokio::time::timeout(HEAD_TIMEOUT, detect_and_accept_tls(socket, tls)).await {
+        Ok(Ok(MaybeTlsStream::Yes(stream))) => {
+            connection::serve(*stream, peer, port, slot, services, ending).await
         }
-        Ok(Ok(Encrypted::No(stream))) if tls.is_required() && !peer.ip().to_canonical().is_loopback() => {
+        Ok(Ok(MaybeTlsStream::No(stream)))
+            if tls.is_required() && !peer.ip().to_canonical().is_loopback() =>
+        {
             reject_plaintext(stream).await;
         }
-        Ok(Ok(Encrypted::No(stream))) => connection::serve(stream, peer, port, seat, services, ending).await,
+        Ok(Ok(MaybeTlsStream::No(stream))) => {
+            connection::serve(stream, peer, port, slot, services, ending).await
+        }
         Ok(Err(error)) => tracing::debug!(%peer, %error, "TLS handshake failed"),
         Err(_) => tracing::debug!(%peer, "timed out waiting for data from the client"),
     }
@@ -145,17 +149,17 @@ async fn reject_plaintext(mut socket: TcpStream) {
 }
 
 /// A TLS or plaintext connection, as detected from its first byte.
-enum Encrypted {
+enum MaybeTlsStream {
     Yes(Box<TlsStream<TcpStream>>),
     No(TcpStream),
 }
 
-async fn encrypted(socket: TcpStream, tls: &Tls) -> io::Result<Encrypted> {
+async fn detect_and_accept_tls(socket: TcpStream, tls: &Tls) -> io::Result<MaybeTlsStream> {
     let mut first = [0];
     if socket.peek(&mut first).await? == 1 && first == [TLS_HANDSHAKE_BYTE] {
-        return Ok(Encrypted::Yes(Box::new(tls.accept(socket).await?)));
+        return Ok(MaybeTlsStream::Yes(Box::new(tls.accept(socket).await?)));
     }
-    Ok(Encrypted::No(socket))
+    Ok(MaybeTlsStream::No(socket))
 }
 
 /// Counts a connection while it is open, no matter how its task ends.
@@ -227,7 +231,7 @@ struct RejectionLogLimiter {
 impl RejectionLogLimiter {
     /// Records a rejected connection. Returns `Some` if a line must be logged now, with the number of connections
     /// suppressed since the last line, if any.
-    fn note(&mut self, now: Instant) -> Option<Option<u64>> {
+    fn record_rejection(&mut self, now: Instant) -> Option<Option<u64>> {
         if self.next.is_some_and(|next| now < next) {
             self.silent += 1;
             return None;
@@ -244,9 +248,12 @@ mod tests {
     #[test]
     fn rejections_are_logged_once_per_minute() {
         let (mut complaints, now) = (RejectionLogLimiter::default(), clock::now());
-        assert_eq!(complaints.note(now), Some(None));
-        assert_eq!(complaints.note(now), None);
-        assert_eq!(complaints.note(now + REJECTION_LOG_INTERVAL), Some(Some(1)));
+        assert_eq!(complaints.record_rejection(now), Some(None));
+        assert_eq!(complaints.record_rejection(now), None);
+        assert_eq!(
+            complaints.record_rejection(now + REJECTION_LOG_INTERVAL),
+            Some(Some(1))
+        );
     }
 
     #[test]

@@ -8,7 +8,7 @@ use domain::model::Subnet;
 
 /// Information about the client of a request, apart from its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::http) enum Proxying {
+pub(in crate::http) enum ProxyInfo {
     /// No trusted proxies are configured. Forwarding headers are used but not trusted.
     Unchecked,
     /// The client itself has opened the connection.
@@ -19,18 +19,18 @@ pub(in crate::http) enum Proxying {
     Translated,
 }
 
-impl Proxying {
+impl ProxyInfo {
     /// Reads the headers of a request from `peer`.
-    pub(in crate::http) fn of(headers: &HeaderMap, peer: IpAddr, trusted: &[Subnet]) -> Proxying {
+    pub(in crate::http) fn from_headers(headers: &HeaderMap, peer: IpAddr, trusted: &[Subnet]) -> ProxyInfo {
         if trusted.is_empty() {
-            return Proxying::Unchecked;
+            return ProxyInfo::Unchecked;
         }
         let is_trusted = |address: IpAddr| {
             let address = address.to_canonical();
             trusted.iter().any(|network| network.contains(address))
         };
         if !is_trusted(peer) {
-            return Proxying::Direct;
+            return ProxyInfo::Direct;
         }
         let addresses = |name: &str| {
             let values = headers
@@ -52,18 +52,20 @@ impl Proxying {
         };
         let mut client = None;
         for text in chain.iter().rev() {
-            let Some(address) = address(text) else { break };
+            let Some(address) = parse_forwarded_address(text) else {
+                break;
+            };
             client = Some(address);
             if !is_trusted(address) {
                 break;
             }
         }
-        client.map_or(Proxying::Translated, Proxying::Forwarded)
+        client.map_or(ProxyInfo::Translated, ProxyInfo::Forwarded)
     }
 }
 
 /// Parses an address as written by proxies, some of which add a port and, for IPv6, brackets.
-fn address(text: &str) -> Option<IpAddr> {
+fn parse_forwarded_address(text: &str) -> Option<IpAddr> {
     let bare = text.strip_prefix('[').and_then(|text| text.split(']').next());
     let address = bare.unwrap_or(text).parse().ok();
     let address = address.or_else(|| {
@@ -89,12 +91,12 @@ mod tests {
                 let name = http::HeaderName::from_static(name);
                 (name, value.parse().expect("a value"))
             });
-            Proxying::of(&headers.collect(), peer.parse().expect("an address"), &trusted)
+            ProxyInfo::from_headers(&headers.collect(), peer.parse().expect("an address"), &trusted)
         };
-        let client = |text: &str| Proxying::Forwarded(text.parse().expect("an address"));
+        let client = |text: &str| ProxyInfo::Forwarded(text.parse().expect("an address"));
         assert_eq!(
             of("192.0.2.1", &[("x-forwarded-for", "192.0.2.9")]),
-            Proxying::Direct
+            ProxyInfo::Direct
         );
         assert_eq!(
             of("10.0.0.1", &[("x-forwarded-for", "192.0.2.9")]),
@@ -115,14 +117,14 @@ mod tests {
             of("10.0.0.1", &[("x-forwarded-for", "nonsense, 10.0.0.2")]),
             client("10.0.0.2")
         );
-        assert_eq!(of("10.0.0.1", &[]), Proxying::Translated);
+        assert_eq!(of("10.0.0.1", &[]), ProxyInfo::Translated);
         assert_eq!(
             of("10.0.0.1", &[("x-forwarded-for", "unknown")]),
-            Proxying::Translated
+            ProxyInfo::Translated
         );
         assert_eq!(
-            Proxying::of(&HeaderMap::new(), IpAddr::from([10, 0, 0, 1]), &[]),
-            Proxying::Unchecked
+            ProxyInfo::from_headers(&HeaderMap::new(), IpAddr::from([10, 0, 0, 1]), &[]),
+            ProxyInfo::Unchecked
         );
     }
 }

@@ -11,14 +11,14 @@ use hyper::body::{Body as _, Incoming};
 use tokio::sync::Semaphore;
 
 use super::body::{BodyRejection, body_rejection, declared_length, next_frame};
-use super::limits::{BODY_BYTES_MAX, UPLOAD_BYTES_MAX, UPLOAD_FROM_BYTES, UPLOADS_MAX};
+use super::limits::{BODY_BYTES_MAX, DISK_UPLOAD_THRESHOLD_BYTES, UPLOAD_BYTES_MAX, UPLOADS_MAX};
 use crate::http::file::Upload;
 use crate::http::multipart::FileExtractor;
 use crate::http::routes::Route;
 use crate::service::Services;
 
 /// Limits the number of files that are received at the same time in this process.
-static UPLOADS: Semaphore = Semaphore::const_new(UPLOADS_MAX);
+static UPLOAD_PERMITS: Semaphore = Semaphore::const_new(UPLOADS_MAX);
 
 /// Number of bytes that are written at a time.
 const WRITE_CHUNK_BYTES: usize = 1 << 20;
@@ -40,7 +40,7 @@ pub(super) fn is_file_upload(route: Option<&Route>, headers: &HeaderMap) -> bool
     });
     is_form
         && route.is_some_and(|route| UPLOAD_ROUTES.contains(&route.path))
-        && declared_length(headers).is_none_or(|bytes| bytes > UPLOAD_FROM_BYTES)
+        && declared_length(headers).is_none_or(|bytes| bytes > DISK_UPLOAD_THRESHOLD_BYTES)
 }
 
 /// Receives a body. Returns the form without the file, and the file.
@@ -54,24 +54,24 @@ pub(super) async fn receive(
     if expected > UPLOAD_BYTES_MAX {
         return Err(too_large());
     }
-    let Ok(_turn) = UPLOADS.try_acquire() else {
+    let Ok(_turn) = UPLOAD_PERMITS.try_acquire() else {
         let text = "too many concurrent uploads: nothing was done, try again";
         return Err(body_rejection(StatusCode::SERVICE_UNAVAILABLE, text));
     };
-    let Some(folder) = services
+    let Some(dir) = services
         .node
-        .temp_dir_for(declared_length(headers).unwrap_or_default() as u64)
+        .temp_dir_with_free_space(declared_length(headers).unwrap_or_default() as u64)
     else {
         let text = "not enough free disk space to store and process the file";
         return Err(body_rejection(StatusCode::INSUFFICIENT_STORAGE, text));
     };
-    let folder = folder.to_owned();
+    let dir = dir.to_owned();
     let failed = |error: &dyn std::fmt::Display| {
         tracing::warn!(%error, "failed to receive uploaded file");
         let text = "failed to store the uploaded file; see the server log for details";
         body_rejection(StatusCode::INTERNAL_SERVER_ERROR, text)
     };
-    let opened = tokio::task::spawn_blocking(move || tempfile::tempfile_in(folder)).await;
+    let opened = tokio::task::spawn_blocking(move || tempfile::tempfile_in(dir)).await;
     let mut file = opened
         .map_err(|error| failed(&error))?
         .map_err(|error| failed(&error))?;

@@ -4,7 +4,7 @@
 //!
 //! 1. **Very long request lines.** Old Python clients publish configs in the query, which may have up to a megabyte,
 //!    but `http::Uri` is limited to 64 KiB. If the line of a POST or PUT is longer, it is read here. Its query is
-//!    stored for the handler ([`Exchange::take_long_query`]), and hyper receives the line without it.
+//!    stored for the handler ([`HttpConnectionState::take_long_query`]), and hyper receives the line without it.
 //! 2. **Two timeouts.** A head must be complete soon after its first byte, while an idle connection may stay open for
 //!    much longer. hyper has a single timer for both.
 //! 3. **Error messages.** hyper rejects requests that it cannot parse with a status but without a body ([`hyper_errors`]).
@@ -36,14 +36,14 @@ use super::limits::{
 use engine::clock;
 
 /// How long a closing connection is still read, so that the client receives the response and not a reset.
-const LINGER: Duration = Duration::from_secs(1);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of bytes read while lingering. A client that sends more gets a reset.
 const LINGER_BYTES_MAX: usize = 4 << 20;
 /// Passed to hyper in place of a request that this module rejects. The handler recognises it by [`LongQuery`].
 const PLACEHOLDER_REQUEST: &[u8] = b"POST / HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n";
 
 /// Number of long request lines that are being read in this process.
-static LONG_LINES: AtomicUsize = AtomicUsize::new(0);
+static LONG_LINES_IN_PROGRESS: AtomicUsize = AtomicUsize::new(0);
 
 /// Result of reading a long request line.
 #[derive(Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ pub(in crate::http) enum LongQuery {
 /// State of a connection between its requests. It is shared by the reader and the request handler, which run in the
 /// same task. Relaxed atomics are therefore sufficient; they only satisfy the borrow checker.
 #[derive(Debug)]
-pub(in crate::http) struct Exchange {
+pub(in crate::http) struct HttpConnectionState {
     phase: AtomicU8,
     /// Bytes passed to hyper since the start of this request.
     handed: AtomicU64,
@@ -77,16 +77,16 @@ pub(in crate::http) struct Exchange {
 }
 
 /// Phase: no byte of the next request has arrived.
-const BETWEEN: u8 = 0;
+const PHASE_IDLE: u8 = 0;
 /// Phase: the head is being received.
-const HEAD: u8 = 1;
+const PHASE_READING_HEAD: u8 = 1;
 /// Phase: the request is being served.
-const BUSY: u8 = 2;
+const PHASE_SERVING: u8 = 2;
 
-impl Exchange {
-    pub(in crate::http) fn new(now: Instant) -> Exchange {
-        Exchange {
-            phase: AtomicU8::new(HEAD),
+impl HttpConnectionState {
+    pub(in crate::http) fn new(now: Instant) -> HttpConnectionState {
+        HttpConnectionState {
+            phase: AtomicU8::new(PHASE_READING_HEAD),
             handed: AtomicU64::new(0),
             head: AtomicU64::new(0),
             in_step: AtomicBool::new(true),
@@ -99,15 +99,15 @@ impl Exchange {
     }
 
     /// Called when hyper has parsed a head.
-    pub(in crate::http) fn begin(&self) {
-        if self.phase.swap(BUSY, Relaxed) != HEAD {
+    pub(in crate::http) fn begin_request(&self) {
+        if self.phase.swap(PHASE_SERVING, Relaxed) != PHASE_READING_HEAD {
             // The head was already in hyper's buffer, so the client uses pipelining.
             self.in_step.store(false, Relaxed);
         }
     }
 
     /// Called when the response is ready. `body` is the declared length of the request body, if it was read to the end.
-    pub(in crate::http) fn end(&self, body: Option<u64>, now: Instant) {
+    pub(in crate::http) fn end_request(&self, body: Option<u64>, now: Instant) {
         match body {
             Some(length) if self.handed.load(Relaxed) == self.head.load(Relaxed) + length => {}
             Some(_) => self.in_step.store(false, Relaxed),
@@ -116,11 +116,11 @@ impl Exchange {
                 self.unread.store(true, Relaxed);
             }
         }
-        self.set_since(now);
-        self.phase.store(BETWEEN, Relaxed);
+        self.set_phase_start(now);
+        self.phase.store(PHASE_IDLE, Relaxed);
     }
 
-    /// The query that [`Wire`] has stored for this request.
+    /// The query that [`HttpSocketAdapter`] has stored for this request.
     pub(in crate::http) fn take_long_query(&self) -> Option<LongQuery> {
         if !self.has_long_query.swap(false, Relaxed) {
             return None;
@@ -136,7 +136,7 @@ impl Exchange {
         self.has_long_query.store(true, Relaxed);
     }
 
-    fn set_since(&self, now: Instant) {
+    fn set_phase_start(&self, now: Instant) {
         let elapsed = now.saturating_duration_since(self.born).as_millis();
         self.since_ms
             .store(u64::try_from(elapsed).unwrap_or(u64::MAX), Relaxed);
@@ -145,8 +145,8 @@ impl Exchange {
     /// When the connection is closed if nothing more arrives; `None` while a request is served.
     fn deadline(&self) -> Option<Instant> {
         let wait = match self.phase.load(Relaxed) {
-            BETWEEN => KEEP_ALIVE,
-            HEAD => HEAD_TIMEOUT,
+            PHASE_IDLE => KEEP_ALIVE,
+            PHASE_READING_HEAD => HEAD_TIMEOUT,
             _ => return None,
         };
         Some(self.born + Duration::from_millis(self.since_ms.load(Relaxed)) + wait)
@@ -155,9 +155,9 @@ impl Exchange {
 
 /// A socket with the adaptations described in the module documentation.
 #[derive(Debug)]
-pub(in crate::http) struct Wire<S> {
+pub(in crate::http) struct HttpSocketAdapter<S> {
     socket: S,
-    exchange: Arc<Exchange>,
+    exchange: Arc<HttpConnectionState>,
     mode: Mode,
     timer: Pin<Box<Sleep>>,
     lingered: usize,
@@ -178,10 +178,10 @@ enum Mode {
     Refused,
 }
 
-impl<S> Wire<S> {
-    pub(in crate::http) fn new(socket: S, exchange: Arc<Exchange>) -> Wire<S> {
+impl<S> HttpSocketAdapter<S> {
+    pub(in crate::http) fn new(socket: S, exchange: Arc<HttpConnectionState>) -> HttpSocketAdapter<S> {
         let timer = Box::pin(tokio::time::sleep_until(exchange.born + HEAD_TIMEOUT));
-        Wire {
+        HttpSocketAdapter {
             socket,
             exchange,
             mode: Mode::Pass,
@@ -215,16 +215,16 @@ impl<S> Wire<S> {
     fn detect_long_line(&mut self, fresh: &[u8]) -> Option<PartialRequestLine> {
         let exchange = &self.exchange;
         let first = match exchange.phase.load(Relaxed) {
-            BETWEEN => true,
-            HEAD => exchange.handed.load(Relaxed) == 0,
+            PHASE_IDLE => true,
+            PHASE_READING_HEAD => exchange.handed.load(Relaxed) == 0,
             _ => false,
         };
         if !first {
             exchange.handed.fetch_add(fresh.len() as u64, Relaxed);
             return None;
         }
-        if exchange.phase.swap(HEAD, Relaxed) == BETWEEN {
-            exchange.set_since(clock::now());
+        if exchange.phase.swap(PHASE_READING_HEAD, Relaxed) == PHASE_IDLE {
+            exchange.set_phase_start(clock::now());
         }
         if exchange.in_step.load(Relaxed) && is_start_of_long_line(fresh) {
             return Some(PartialRequestLine {
@@ -257,7 +257,7 @@ impl<S> Wire<S> {
             let headers = line.bytes.get(end.saturating_sub(2)..).unwrap_or_default();
             let complete = head_length(headers) > 0 || headers.len() > READ_BUFFER_BYTES_MAX;
             if end <= SHORT_LINE_BYTES_MAX || complete {
-                return self.line_complete(line, end);
+                return self.on_line_complete(line, end);
             }
             return Mode::Gather(line);
         }
@@ -266,7 +266,7 @@ impl<S> Wire<S> {
             return self.reject_long_line(LongQuery::TooLong);
         }
         if line.searched > SHORT_LINE_BYTES_MAX && line.permit.is_none() {
-            line.permit = Permit::take();
+            line.permit = LongLinePermit::try_acquire();
             if line.permit.is_none() {
                 return self.reject_long_line(LongQuery::TooMany);
             }
@@ -274,7 +274,7 @@ impl<S> Wire<S> {
         Mode::Gather(line)
     }
 
-    fn line_complete(&mut self, line: PartialRequestLine, end: usize) -> Mode {
+    fn on_line_complete(&mut self, line: PartialRequestLine, end: usize) -> Mode {
         let bytes = match split_query(&line.bytes, end) {
             Some((without, query)) if end > SHORT_LINE_BYTES_MAX => {
                 self.exchange.put_long_query(LongQuery::Query(query));
@@ -294,7 +294,7 @@ impl<S> Wire<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> Wire<S> {
+impl<S: AsyncRead + Unpin> HttpSocketAdapter<S> {
     fn poll_long_line(&mut self, cx: &mut Context<'_>, mut line: PartialRequestLine) -> Poll<io::Result<()>> {
         let mut room = [0; 16 << 10];
         let mut read = ReadBuf::new(&mut room);
@@ -318,7 +318,7 @@ impl<S: AsyncRead + Unpin> Wire<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Wire<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for HttpSocketAdapter<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = self.get_mut();
         loop {
@@ -365,11 +365,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for Wire<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Wire<S> {
+impl<S: AsyncWrite + Unpin> HttpSocketAdapter<S> {
     /// True while hyper writes an error of its own: it has received a head, but no handler was called.
     fn is_hyper_error(&mut self, bytes: &[u8]) -> bool {
-        if self.replacement.is_none() && self.exchange.phase.load(Relaxed) == HEAD {
-            self.replacement = hyper_errors::explained(bytes).map(|answer| (answer, 0));
+        if self.replacement.is_none() && self.exchange.phase.load(Relaxed) == PHASE_READING_HEAD {
+            self.replacement = hyper_errors::add_error_explanation(bytes).map(|answer| (answer, 0));
         }
         self.replacement.is_some()
     }
@@ -389,7 +389,7 @@ impl<S: AsyncWrite + Unpin> Wire<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Wire<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for HttpSocketAdapter<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let wire = self.get_mut();
         if wire.is_hyper_error(bytes) {
@@ -427,9 +427,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Wire<S> {
         if !wire.closing {
             ready!(Pin::new(&mut wire.socket).poll_shutdown(cx))?;
             wire.closing = true;
-            wire.timer.as_mut().reset(clock::now() + LINGER);
+            wire.timer.as_mut().reset(clock::now() + LINGER_TIMEOUT);
         }
-        let sending = wire.exchange.unread.load(Relaxed) || wire.exchange.phase.load(Relaxed) == HEAD;
+        let sending =
+            wire.exchange.unread.load(Relaxed) || wire.exchange.phase.load(Relaxed) == PHASE_READING_HEAD;
         let mut room = [0; 16 << 10];
         while sending && wire.lingered < LINGER_BYTES_MAX && wire.timer.as_mut().poll(cx).is_pending() {
             let mut read = ReadBuf::new(&mut room);
@@ -451,23 +452,24 @@ struct PartialRequestLine {
     searched: usize,
     /// End of the line, once it was found.
     end: Option<usize>,
-    permit: Option<Permit>,
+    permit: Option<LongLinePermit>,
 }
 
 /// A permit to hold a long line in memory.
 #[derive(Debug)]
-struct Permit;
+struct LongLinePermit;
 
-impl Permit {
-    fn take() -> Option<Permit> {
-        let taken = LONG_LINES.fetch_update(Relaxed, Relaxed, |n| (n < LONG_LINES_MAX).then_some(n + 1));
-        taken.is_ok().then_some(Permit)
+impl LongLinePermit {
+    fn try_acquire() -> Option<LongLinePermit> {
+        let taken =
+            LONG_LINES_IN_PROGRESS.fetch_update(Relaxed, Relaxed, |n| (n < LONG_LINES_MAX).then_some(n + 1));
+        taken.is_ok().then_some(LongLinePermit)
     }
 }
 
-impl Drop for Permit {
+impl Drop for LongLinePermit {
     fn drop(&mut self) {
-        LONG_LINES.fetch_sub(1, Relaxed);
+        LONG_LINES_IN_PROGRESS.fetch_sub(1, Relaxed);
     }
 }
 
@@ -482,14 +484,14 @@ fn is_start_of_long_line(bytes: &[u8]) -> bool {
 
 /// Length of the head at the start of `bytes`; 0 if it is incomplete.
 fn head_length(bytes: &[u8]) -> u64 {
-    const END: &[u8] = b"\r\n\r\n";
-    if bytes.ends_with(END) && bytes.starts_with(b"GET ") {
+    const HEAD_TERMINATOR: &[u8] = b"\r\n\r\n";
+    if bytes.ends_with(HEAD_TERMINATOR) && bytes.starts_with(b"GET ") {
         return bytes.len() as u64;
     }
     bytes
-        .windows(END.len())
-        .position(|window| window == END)
-        .map_or(0, |at| (at + END.len()) as u64)
+        .windows(HEAD_TERMINATOR.len())
+        .position(|window| window == HEAD_TERMINATOR)
+        .map_or(0, |at| (at + HEAD_TERMINATOR.len()) as u64)
 }
 
 /// Removes the query from the request line that ends at `end`. `None` if it has no query or is invalid.

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 
 use raft::{Boot, Incarnation, NodeId};
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use engine::cluster::{BootRecord, KnownBoots};
 
 /// Loads the boot numbers (counts of process starts) that the previous run stored for the members.
-pub(crate) fn load(folder: &Path) -> Result<KnownBoots, storage::StorageError> {
-    let bytes = storage::read_whole_file(&path(folder))?.unwrap_or_default();
+pub(crate) fn load(dir: &Path) -> Result<KnownBoots, storage::StorageError> {
+    let bytes = storage::read_whole_file(&path(dir))?.unwrap_or_default();
     Ok(KnownBoots::new(
         String::from_utf8_lossy(&bytes)
             .lines()
@@ -24,12 +24,12 @@ pub(crate) fn load(folder: &Path) -> Result<KnownBoots, storage::StorageError> {
 }
 
 /// Writes the file after each change. Runs until its task is stopped.
-pub(crate) async fn persist_on_change(starts: KnownBoots, folder: PathBuf) {
-    let mut changes = starts.changes();
+pub(crate) async fn persist_on_change(starts: KnownBoots, dir: PathBuf) {
+    let mut changes = starts.subscribe_to_changes();
     while changes.changed().await.is_ok() {
-        let text: String = starts.list().iter().map(line).collect();
-        let path = path(&folder);
-        let written = blocking(move || storage::write_file_atomically(&path, text.as_bytes())).await;
+        let text: String = starts.list().iter().map(format_line).collect();
+        let path = path(&dir);
+        let written = run_blocking(move || storage::write_file_atomically(&path, text.as_bytes())).await;
         if let Err(error) = written.and_then(|written| Ok(written?)) {
             tracing::warn!(
                 %error,
@@ -40,11 +40,11 @@ pub(crate) async fn persist_on_change(starts: KnownBoots, folder: PathBuf) {
     }
 }
 
-fn path(folder: &Path) -> PathBuf {
-    folder.join("starts")
+fn path(dir: &Path) -> PathBuf {
+    dir.join("starts")
 }
 
-fn line(start: &BootRecord) -> String {
+fn format_line(start: &BootRecord) -> String {
     let BootRecord {
         node,
         incarnation,
@@ -77,14 +77,14 @@ mod tests {
             boot: Boot(12),
             process: 0xab,
         };
-        assert_eq!(line(&start), "3 ffffffffffffffff 12 00000000000000ab\n");
-        assert_eq!(parse(line(&start).trim_end()), Some(start));
+        assert_eq!(format_line(&start), "3 ffffffffffffffff 12 00000000000000ab\n");
+        assert_eq!(parse(format_line(&start).trim_end()), Some(start));
         for bad in ["", "3", "3 ff 12", "3 ff 12 ab more", "x ff 12 ab"] {
             assert_eq!(parse(bad), None, "{bad}");
         }
-        let folder = tempfile::tempdir().expect("a folder");
-        assert!(load(folder.path()).expect("read").list().is_empty());
-        std::fs::write(path(folder.path()), format!("{}torn", line(&start))).expect("a file");
-        assert_eq!(load(folder.path()).expect("read").list(), [start]);
+        let dir = tempfile::tempdir().expect("a folder");
+        assert!(load(dir.path()).expect("read").list().is_empty());
+        std::fs::write(path(dir.path()), format!("{}torn", format_line(&start))).expect("a file");
+        assert_eq!(load(dir.path()).expect("read").list(), [start]);
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use raft::{Boot, Change, Incarnation, Member, NodeId};
 use tokio::time::Instant;
 
-use super::formation::{BOOTSTRAP_LISTEN_PERIOD, is_final};
+use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
 use super::peers::Peers;
 use crate::http::Startup;
 use domain::model::address;
@@ -80,8 +80,8 @@ impl BootstrapListener {
             ..Identity::operator()
         });
         let peers = Peers::new(local.clone());
-        let door = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
-        grpc.serve_until(Some(Arc::new(door)), Arc::new(Unimplemented), &shutdown);
+        let server = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
+        grpc.serve_until_shutdown(Some(Arc::new(server)), Arc::new(Unimplemented), &shutdown);
         BootstrapListener {
             peers,
             shutdown,
@@ -92,7 +92,7 @@ impl BootstrapListener {
     /// Stops listening and returns the port.
     pub(crate) async fn close(self) -> anyhow::Result<Listener> {
         self.shutdown.begin();
-        self.shutdown.drained(Duration::from_secs(1)).await;
+        self.shutdown.wait_for_tasks(Duration::from_secs(1)).await;
         Ok(Listener::reopen(self.port)?)
     }
 }
@@ -115,9 +115,9 @@ pub(crate) async fn decide_bootstrap(
     let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
     let conflicts = peers.conflicts();
-    let begun = clock::now();
-    let mut next_log = begun;
-    startup.set("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
+    let started = clock::now();
+    let mut next_log = started;
+    startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
          cluster");
     loop {
         let mut waits_for = Vec::new();
@@ -134,11 +134,11 @@ pub(crate) async fn decide_bootstrap(
         }
         // Members of an existing cluster with a token try to connect to a missing member at least once a second, so
         // this node would have noticed them.
-        let has_listened = !token.is_set() || begun.elapsed() >= BOOTSTRAP_LISTEN_PERIOD;
+        let has_listened = !token.is_set() || started.elapsed() >= BOOTSTRAP_PEER_WAIT;
         if waits_for.is_empty() && is_first && may_found && has_listened {
             return Ok(BootstrapDecision::Founder);
         }
-        startup.set(&match waits_for.is_empty() {
+        startup.set_status(&match waits_for.is_empty() {
             true => "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster"
                 .to_owned(),
             false => format!(
@@ -175,19 +175,19 @@ async fn probe_node(
     settings: &settings::Cluster,
     token: &ClusterToken,
 ) -> anyhow::Result<NodeState> {
-    let credentials = Credentials::new(token.clone(), CallerKind::Joiner, joiner(settings));
+    let credentials = Credentials::new(token.clone(), CallerKind::Joiner, joining_node_identity(settings));
     match PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await {
         Ok(_) => Ok(NodeState::Cluster),
         Err(DialError::Handshake {
             source: HandshakeError::Refused(HandshakeRejection::NotFormed { .. }),
             ..
         }) => Ok(NodeState::Nothing),
-        Err(error) if is_final(&error) => Err(error.into()),
+        Err(error) if is_permanent_error(&error) => Err(error.into()),
         Err(error) => Ok(NodeState::Silence(with_causes(&error))),
     }
 }
 
-fn joiner(settings: &settings::Cluster) -> Identity {
+fn joining_node_identity(settings: &settings::Cluster) -> Identity {
     Identity {
         cluster_id: None,
         node_id: NodeId(settings.node_id),
@@ -212,13 +212,13 @@ pub(crate) async fn replace_previous_incarnation(
     let (mut address, mut logged) = (through.to_owned(), None);
     loop {
         let obstacle = match remove_previous_incarnation(member, &address, settings, token).await {
-            Ok(Step::Done) => return Ok(()),
+            Ok(IncarnationRemovalStep::Done) => return Ok(()),
             // The other members may briefly still consider the previous incarnation of this node the leader.
-            Ok(Step::Ask(leader)) if leader != address && leader != member.address => {
+            Ok(IncarnationRemovalStep::Ask(leader)) if leader != address && leader != member.address => {
                 address = leader;
                 continue;
             }
-            Ok(Step::Ask(_)) => "the leader is changing".to_owned(),
+            Ok(IncarnationRemovalStep::Ask(_)) => "the leader is changing".to_owned(),
             Err(why) => why,
         };
         let problem = format!(
@@ -235,7 +235,7 @@ pub(crate) async fn replace_previous_incarnation(
     }
 }
 
-enum Step {
+enum IncarnationRemovalStep {
     Done,
     Ask(String),
 }
@@ -245,7 +245,7 @@ async fn remove_previous_incarnation(
     address: &str,
     settings: &settings::Cluster,
     token: &ClusterToken,
-) -> Result<Step, String> {
+) -> Result<IncarnationRemovalStep, String> {
     let call = async |kind, identity, call: &Call| {
         let credentials = Credentials::new(token.clone(), kind, identity);
         let client = PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await;
@@ -253,15 +253,22 @@ async fn remove_previous_incarnation(
         let answer = client.call(call, RESPONSE_TIMEOUT).await;
         answer.map_err(|error| with_causes(&error))
     };
-    let known = match call(CallerKind::Joiner, joiner(settings), &Call::WhoAreYou).await? {
+    let known = match call(
+        CallerKind::Joiner,
+        joining_node_identity(settings),
+        &Call::WhoAreYou,
+    )
+    .await?
+    {
         CallReply::Presence(presence) => presence.configuration.members.get(&member.id).cloned(),
         other => return Err(format!("unexpected response: {other:?}")),
     };
     let is_former = known.is_some_and(|known| {
-        known.incarnation != member.incarnation && address::same(&known.address, &member.address)
+        known.incarnation != member.incarnation
+            && address::same_host_and_port(&known.address, &member.address)
     });
     if !is_former {
-        return Ok(Step::Done);
+        return Ok(IncarnationRemovalStep::Done);
     }
     let remove = Call::Change(Change::Remove(member.id));
     match call(CallerKind::Operator, Identity::operator(), &remove).await? {
@@ -270,10 +277,10 @@ async fn remove_previous_incarnation(
                 node = member.id.0,
                 "this node is a member but has lost its data; removed its previous incarnation, rejoining the cluster"
             );
-            Ok(Step::Done)
+            Ok(IncarnationRemovalStep::Done)
         }
         CallReply::Refused(refused) => match refused.why {
-            CallRejectionReason::NotLeader(Some(leader)) => Ok(Step::Ask(leader.address)),
+            CallRejectionReason::NotLeader(Some(leader)) => Ok(IncarnationRemovalStep::Ask(leader.address)),
             _ => Err(refused.sentence),
         },
         other => Err(format!("unexpected response: {other:?}")),

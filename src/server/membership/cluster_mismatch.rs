@@ -46,7 +46,7 @@ pub(crate) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster
             if is_member(&status.raft.configuration, address) {
                 continue;
             }
-            let other = cluster_at(address, &credentials).await;
+            let other = query_cluster_id(address, &credentials).await;
             if let Some(other) = other.filter(|other| Some(*other) != own) {
                 found = Some(mismatch_message(
                     setting,
@@ -81,11 +81,11 @@ fn is_member(configuration: &Configuration, address: &str) -> bool {
     configuration
         .members
         .values()
-        .any(|member| address::same(&member.address, address))
+        .any(|member| address::same_host_and_port(&member.address, address))
 }
 
 /// The cluster of the node at this address; `None` if it does not respond or has none yet.
-async fn cluster_at(address: &str, credentials: &Credentials) -> Option<ClusterId> {
+async fn query_cluster_id(address: &str, credentials: &Credentials) -> Option<ClusterId> {
     let client = PeerClient::connect(address, credentials, ExpectedPeer::default(), CONNECT_TIMEOUT).await;
     client.ok()?.server_identity().identity.cluster_id
 }

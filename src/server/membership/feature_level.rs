@@ -51,7 +51,12 @@ pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
 
 /// Raises the level when possible. Runs until its task is stopped. `supported` is the highest level that this node
 /// allows.
-pub(crate) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>, supported: u32) {
+pub(crate) async fn raise_feature_level(
+    handle: Handle,
+    reader: Arc<Reader>,
+    peers: Arc<Peers>,
+    supported: u32,
+) {
     let started = clock::now();
     let failures = FailureLog::new("raising the feature level");
     loop {
@@ -108,7 +113,9 @@ fn common_level(status: &NodeStatus, peers: &Peers, supported: u32) -> Option<u3
 mod tests {
     use std::net::SocketAddr;
 
-    use raft::{Boot, Configuration, Incarnation, Member, NodeId, PeerStatus, RoleKind, Space, Status};
+    use raft::{
+        Boot, Configuration, DiskSpaceLevel, Incarnation, Member, NodeId, PeerStatus, RoleKind, Status,
+    };
 
     use super::*;
     use engine::cluster::{CallerKind, Identity, LocalIdentity, PeerIdentity, PeerService as _};
@@ -125,7 +132,7 @@ mod tests {
         }
     }
 
-    fn meet(peers: &Peers, id: u64, incarnation: u64, feature_level: u32) {
+    fn connect_peer(peers: &Peers, id: u64, incarnation: u64, feature_level: u32) {
         peers.on_peer_authenticated(&PeerIdentity {
             kind: CallerKind::Member,
             version: 1,
@@ -135,7 +142,7 @@ mod tests {
     }
 
     /// Status of a cluster of nodes 1 to 3 led by node 1. Node `silent` does not respond.
-    fn leading(silent: Option<u64>) -> NodeStatus {
+    fn leader_status(silent: Option<u64>) -> NodeStatus {
         let members = (1..=3).map(|id| {
             let member = Member {
                 id: NodeId(id),
@@ -157,7 +164,7 @@ mod tests {
             in_snapshot: false,
             active: silent != Some(id),
             suspect: false,
-            space: Space::Ample,
+            space: DiskSpaceLevel::Ample,
         });
         NodeStatus {
             raft: Status {
@@ -178,29 +185,37 @@ mod tests {
     fn lowest_member_level_applies_including_learners() {
         let peers = Peers::new(LocalIdentity::new(identity(1, 1, 3)));
         let level = |status: &NodeStatus| common_level(status, &peers, 3);
-        meet(&peers, 2, 2, 3);
-        assert_eq!(level(&leading(None)), None, "the learner was never met");
-        meet(&peers, 3, 30, 3);
-        assert_eq!(level(&leading(None)), None, "another life of it was");
-        meet(&peers, 3, 3, 2);
-        assert_eq!(level(&leading(None)), Some(2));
-        meet(&peers, 3, 3, 4);
-        assert_eq!(level(&leading(None)), Some(3), "no more than this node knows");
-        meet(&peers, 2, 2, 1);
-        assert_eq!(level(&leading(None)), Some(1), "it went back");
+        connect_peer(&peers, 2, 2, 3);
+        assert_eq!(level(&leader_status(None)), None, "the learner was never met");
+        connect_peer(&peers, 3, 30, 3);
+        assert_eq!(level(&leader_status(None)), None, "another life of it was");
+        connect_peer(&peers, 3, 3, 2);
+        assert_eq!(level(&leader_status(None)), Some(2));
+        connect_peer(&peers, 3, 3, 4);
+        assert_eq!(
+            level(&leader_status(None)),
+            Some(3),
+            "no more than this node knows"
+        );
+        connect_peer(&peers, 2, 2, 1);
+        assert_eq!(level(&leader_status(None)), Some(1), "it went back");
     }
 
     #[test]
     fn raise_requires_leader_and_all_members() {
         let peers = Peers::new(LocalIdentity::new(identity(1, 1, 2)));
-        meet(&peers, 2, 2, 2);
-        meet(&peers, 3, 3, 2);
-        assert_eq!(common_level(&leading(None), &peers, 2), Some(2));
-        assert_eq!(common_level(&leading(Some(3)), &peers, 2), None, "a silent one");
-        let mut following = leading(None);
+        connect_peer(&peers, 2, 2, 2);
+        connect_peer(&peers, 3, 3, 2);
+        assert_eq!(common_level(&leader_status(None), &peers, 2), Some(2));
+        assert_eq!(
+            common_level(&leader_status(Some(3)), &peers, 2),
+            None,
+            "a silent one"
+        );
+        let mut following = leader_status(None);
         following.raft.role = RoleKind::Follower;
         assert_eq!(common_level(&following, &peers, 2), None);
-        let mut joint = leading(None);
+        let mut joint = leader_status(None);
         joint.raft.configuration.outgoing = [NodeId(1)].into();
         assert_eq!(common_level(&joint, &peers, 2), None);
     }

@@ -9,7 +9,7 @@ use raft::{Boot, Configuration, Incarnation, Member, NodeId};
 use storage::{ClusterId, DataDir, InitStage};
 
 use super::bootstrap;
-use super::peers::Conflict;
+use super::peers::BootstrapConflict;
 use crate::http::Startup;
 use engine::clock;
 use engine::cluster::{
@@ -21,7 +21,7 @@ use engine::{platform, settings};
 
 /// How long a bootstrapping node with a cluster token waits for connections from members of an existing cluster that
 /// list it. Members try to connect to an unreachable member at least once a second.
-pub(crate) const BOOTSTRAP_LISTEN_PERIOD: Duration = Duration::from_secs(5);
+pub(crate) const BOOTSTRAP_PEER_WAIT: Duration = Duration::from_secs(5);
 
 /// Timeout for joining. The other nodes may also be starting.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -63,9 +63,9 @@ pub(crate) enum FormationPlan {
 ///
 /// # Errors
 /// The directory belongs to another node, or the settings do not say what to do with an empty directory.
-pub(crate) fn plan(folder: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
+pub(crate) fn plan(dir: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
     let node_id = NodeId(settings.node_id);
-    match folder.stage()? {
+    match dir.stage()? {
         InitStage::Formed => Ok(FormationPlan::Open),
         InitStage::Begun { node_id: found, .. } if found != node_id => bail!(
             "the data directory belongs to node {found}, but this is node {node_id}: set \
@@ -99,7 +99,7 @@ pub(crate) fn plan(folder: &DataDir, settings: &settings::Cluster) -> anyhow::Re
         InitStage::Empty if settings.auto_init => {
             check_may_bootstrap(settings).map(|()| FormationPlan::Found {
                 incarnation: Incarnation(random_id()),
-                cluster_id: new_cluster(),
+                cluster_id: new_cluster_id(),
                 begun: false,
             })
         }
@@ -116,16 +116,18 @@ pub(crate) fn plan(folder: &DataDir, settings: &settings::Cluster) -> anyhow::Re
 }
 
 /// Why a node on Windows or macOS neither joins a cluster nor lets others join.
-pub(crate) const ONLY_ON_LINUX: &str = "on Windows and macOS, rnacos runs as a single node for development: run the nodes \
+pub(crate) const CLUSTER_REQUIRES_LINUX_MESSAGE: &str = "on Windows and macOS, rnacos runs as a single node for development: run the nodes \
      of a cluster on Linux or in containers";
 
 /// On a development-only platform, logs a notice and rejects a plan that involves other nodes.
-pub(crate) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
+pub(crate) fn check_platform(plan: FormationPlan) -> anyhow::Result<()> {
     if platform::IS_PRODUCTION_PLATFORM {
         return Ok(());
     }
     if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Gather { .. }) {
-        bail!("{ONLY_ON_LINUX}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS");
+        bail!(
+            "{CLUSTER_REQUIRES_LINUX_MESSAGE}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS"
+        );
     }
     tracing::warn!(
         "recovery from power loss is untested on this platform: use it for development only, and Linux for production"
@@ -148,16 +150,16 @@ fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
 /// The settings forbid it, or the disk fails. After a disk failure, the next start can complete the attempt or start
 /// over.
 pub(crate) fn bootstrap_cluster(
-    folder: &mut DataDir,
+    dir: &mut DataDir,
     settings: &settings::Cluster,
     incarnation: Incarnation,
     cluster_id: ClusterId,
-    begun: bool,
+    started: bool,
 ) -> anyhow::Result<()> {
     check_may_bootstrap(settings)?;
     let id = NodeId(settings.node_id);
-    if !begun {
-        folder.begin(id, incarnation, Some(cluster_id))?;
+    if !started {
+        dir.begin_init(id, incarnation, Some(cluster_id))?;
     }
     let member = Member {
         id,
@@ -169,7 +171,7 @@ pub(crate) fn bootstrap_cluster(
         voters: [id].into(),
         ..Configuration::default()
     };
-    folder.finish(cluster_id, Some(&configuration))?;
+    dir.finish_init(cluster_id, Some(&configuration))?;
     tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
     let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);
     // With a list of members, the node queries the others before it bootstraps a cluster.
@@ -183,8 +185,8 @@ pub(crate) fn bootstrap_cluster(
 }
 
 /// The error message for a bootstrapping node that another cluster lists as a member.
-pub(crate) fn conflict_message(conflict: &Conflict, node: u64) -> String {
-    let Conflict {
+pub(crate) fn conflict_message(conflict: &BootstrapConflict, node: u64) -> String {
+    let BootstrapConflict {
         cluster_id,
         reported_by,
         ..
@@ -198,7 +200,7 @@ pub(crate) fn conflict_message(conflict: &Conflict, node: u64) -> String {
 
 /// A node that is joining a cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct Joining {
+pub(crate) struct JoiningNode {
     /// Random incarnation for this data directory.
     pub(crate) incarnation: Incarnation,
     /// Whether the directory already contains the incarnation, from an earlier attempt.
@@ -214,13 +216,13 @@ pub(crate) struct Joining {
 /// # Errors
 /// A node rejects the join permanently (the error contains its message), or no node responds within a minute.
 pub(crate) async fn join(
-    folder: &mut DataDir,
+    dir: &mut DataDir,
     settings: &settings::Cluster,
     token: &ClusterToken,
-    joining: Joining,
+    joining: JoiningNode,
     startup: &Startup,
 ) -> anyhow::Result<()> {
-    let Joining {
+    let JoiningNode {
         incarnation,
         begun,
         through,
@@ -239,7 +241,7 @@ pub(crate) async fn join(
              gRPC address of a member, or RNACOS_DATA_DIR to an empty directory"
         ),
     };
-    startup.set(&format!(
+    startup.set_status(&format!(
         "this node is joining the cluster through {join_address}"
     ));
     if through.is_none() && is_own_address(join_address, &settings.node_address).await {
@@ -251,27 +253,27 @@ pub(crate) async fn join(
     if !begun {
         // The incarnation is written and synced before it is sent to any node, so a join that is retried after a crash
         // adds the same member and not another one with the same ID.
-        folder.begin(id, incarnation, None)?;
+        dir.begin_init(id, incarnation, None)?;
     }
     if through.is_some() {
         bootstrap::replace_previous_incarnation(&member, join_address, settings, token).await?;
     }
     let cluster_id = request_join(join_address, token, member, feature_level, startup).await?;
-    folder.finish(cluster_id, None)?;
+    dir.finish_init(cluster_id, None)?;
     tracing::info!(cluster = %cluster_id, node = id.0, "joined the cluster as a learner");
     Ok(())
 }
 
 /// The addresses of `host:port`; empty if the name does not resolve yet, as for a pod that is not ready.
-async fn resolved(address: &str) -> Vec<SocketAddr> {
+async fn resolve_address(address: &str) -> Vec<SocketAddr> {
     let found = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host(address)).await;
     found.into_iter().flatten().flatten().collect()
 }
 
 /// Whether an address resolves only to this node.
 async fn is_own_address(address: &str, own: &str) -> bool {
-    let (found, own_found) = tokio::join!(resolved(address), resolved(own));
-    domain::model::address::same(address, own)
+    let (found, own_found) = tokio::join!(resolve_address(address), resolve_address(own));
+    domain::model::address::same_host_and_port(address, own)
         || (!found.is_empty() && found.iter().all(|one| own_found.contains(one)))
 }
 
@@ -279,7 +281,7 @@ async fn is_own_address(address: &str, own: &str) -> bool {
 /// that work.
 pub(crate) async fn warn_of_ipv6(settings: &settings::Settings) {
     let (own, host) = (&settings.cluster.node_address, settings.network.host);
-    let found = resolved(own).await;
+    let found = resolve_address(own).await;
     if host.is_ipv4() && !found.is_empty() && found.iter().all(SocketAddr::is_ipv6) {
         tracing::warn!(
             "RNACOS_RAFT_NODE_ADDR={own} is an IPv6 address, but this node listens only on {host}: other nodes cannot \
@@ -311,25 +313,25 @@ async fn request_join(
     let mut next_log = clock::now();
     let mut hints = 0;
     loop {
-        let obstacle = match attempt(&address, &credentials, &member).await {
-            Attempt::Joined(cluster_id) => return Ok(cluster_id),
-            Attempt::AskInstead(leader)
+        let obstacle = match attempt_join(&address, &credentials, &member).await {
+            JoinAttemptResult::Joined(cluster_id) => return Ok(cluster_id),
+            JoinAttemptResult::AskInstead(leader)
                 if leader != address && leader != member.address && hints < LEADER_REDIRECTS_MAX =>
             {
                 hints += 1;
                 address = leader;
                 continue;
             }
-            Attempt::AskInstead(_) => "the leader is changing".to_owned(),
-            Attempt::Refused(sentence) => {
+            JoinAttemptResult::AskInstead(_) => "the leader is changing".to_owned(),
+            JoinAttemptResult::Refused(sentence) => {
                 bail!(
                     "{address} rejected the join request of node {}: {sentence}",
                     member.id
                 )
             }
-            Attempt::NotNow(obstacle) => obstacle,
+            JoinAttemptResult::NotNow(obstacle) => obstacle,
         };
-        startup.set(&format!(
+        startup.set_status(&format!(
             "this node has not joined the cluster through {join_address} yet: {obstacle}"
         ));
         if clock::now() >= deadline {
@@ -356,14 +358,14 @@ async fn request_join(
     }
 }
 
-enum Attempt {
+enum JoinAttemptResult {
     Joined(ClusterId),
     AskInstead(String),
     Refused(String),
     NotNow(String),
 }
 
-async fn attempt(address: &str, credentials: &Credentials, member: &Member) -> Attempt {
+async fn attempt_join(address: &str, credentials: &Credentials, member: &Member) -> JoinAttemptResult {
     let mut client = match PeerClient::connect(
         address,
         credentials,
@@ -373,33 +375,33 @@ async fn attempt(address: &str, credentials: &Credentials, member: &Member) -> A
     .await
     {
         Ok(client) => client,
-        Err(error) if is_final(&error) => return Attempt::Refused(error.to_string()),
-        Err(error) => return Attempt::NotNow(with_causes(&error)),
+        Err(error) if is_permanent_error(&error) => return JoinAttemptResult::Refused(error.to_string()),
+        Err(error) => return JoinAttemptResult::NotNow(with_causes(&error)),
     };
     match client
         .call(&Call::Join(member.clone()), JOIN_ATTEMPT_TIMEOUT)
         .await
     {
         Ok(CallReply::Done(done)) => match done.cluster_id {
-            Some(cluster_id) => Attempt::Joined(cluster_id),
-            None => Attempt::NotNow("the response contains no cluster ID".to_owned()),
+            Some(cluster_id) => JoinAttemptResult::Joined(cluster_id),
+            None => JoinAttemptResult::NotNow("the response contains no cluster ID".to_owned()),
         },
         Ok(CallReply::Refused(refused)) => match refused.why {
-            CallRejectionReason::NotLeader(Some(leader)) => Attempt::AskInstead(leader.address),
+            CallRejectionReason::NotLeader(Some(leader)) => JoinAttemptResult::AskInstead(leader.address),
             CallRejectionReason::NotLeader(None) | CallRejectionReason::Unavailable => {
-                Attempt::NotNow(refused.sentence)
+                JoinAttemptResult::NotNow(refused.sentence)
             }
             CallRejectionReason::Core(_)
             | CallRejectionReason::NotAllowed
-            | CallRejectionReason::UnknownCall => Attempt::Refused(refused.sentence),
+            | CallRejectionReason::UnknownCall => JoinAttemptResult::Refused(refused.sentence),
         },
-        Ok(other) => Attempt::Refused(format!("unexpected response: {other:?}")),
-        Err(error) => Attempt::NotNow(with_causes(&error)),
+        Ok(other) => JoinAttemptResult::Refused(format!("unexpected response: {other:?}")),
+        Err(error) => JoinAttemptResult::NotNow(with_causes(&error)),
     }
 }
 
 /// Returns whether an error is permanent, so that retrying is useless.
-pub(crate) fn is_final(error: &DialError) -> bool {
+pub(crate) fn is_permanent_error(error: &DialError) -> bool {
     match error {
         DialError::TokenNeeded { .. } | DialError::Tls { .. } => true,
         DialError::Handshake { source, .. } => match source {
@@ -410,7 +412,7 @@ pub(crate) fn is_final(error: &DialError) -> bool {
     }
 }
 
-pub(crate) fn new_cluster() -> ClusterId {
+pub(crate) fn new_cluster_id() -> ClusterId {
     ClusterId((u128::from(random_id()) << 64) | u128::from(random_id()))
 }
 

@@ -54,7 +54,7 @@ impl PeerConnections {
         let folder = settings.storage.dir.clone();
         let starts = boots::load(&folder)?;
         let credentials = Credentials::new(token, CallerKind::Member, (*local.get()).clone());
-        let credentials = credentials.with_starts(starts.clone());
+        let credentials = credentials.with_known_boots(starts.clone());
         let transport = Transport::new(credentials.clone(), peers.clone(), network.clone());
         Ok(PeerConnections {
             peers,
@@ -70,7 +70,7 @@ impl PeerConnections {
     /// Reads which log entries the quarantined logs in `aside/` contain, for `rnacos cluster status`.
     pub(crate) async fn load_quarantined_logs(&self) {
         let dir = self.folder.clone();
-        let logs = crate::server::blocking(move || storage::recover::quarantined_logs(dir)).await;
+        let logs = crate::server::run_blocking(move || storage::recover::quarantined_logs(dir)).await;
         match logs.and_then(|logs| Ok(logs?)) {
             Ok(logs) => self.peers.set_quarantined_logs(logs),
             Err(error) => tracing::warn!(%error, "failed to list the quarantined logs in aside/"),
@@ -84,15 +84,15 @@ impl PeerConnections {
             DiscoveryLinkService::new(registry),
             self.network.clone(),
         );
-        registry.attach(links.clone());
-        let door = PeerServer::new(
+        registry.attach_links(links.clone());
+        let server = PeerServer::new(
             self.local.clone(),
             self.credentials.token.clone(),
             self.peers.clone(),
             Some(self.transport.clone()),
             self.network.clone(),
         );
-        Arc::new(door.with_links(links).with_starts(self.starts.clone()))
+        Arc::new(server.with_links(links).with_known_boots(self.starts.clone()))
     }
 
     /// Whether other nodes must know the cluster token.
@@ -107,7 +107,7 @@ impl PeerConnections {
     }
 
     /// The transport in the form needed by the Raft event loop.
-    pub(crate) fn for_core(&self) -> Arc<dyn consensus::Transport> {
+    pub(crate) fn consensus_transport(&self) -> Arc<dyn consensus::Transport> {
         Arc::new(TransportAdapter(self.transport.clone()))
     }
 }

@@ -14,21 +14,22 @@ use storage::ClusterId;
 use storage::recover::QuarantinedLog;
 use tokio::sync::watch;
 
+use self::membership::feature_level_rejection;
 pub(crate) use self::membership::is_loopback;
-use self::membership::too_old;
 use self::warnings::Warnings;
 use crate::service::Services;
 use crate::service::cluster::notices::Notice;
 use domain::state::Reader;
 use engine::cluster::{
     BoxFuture, Call, CallRejectionReason, CallReply, CallerKind, ExpectedPeer, HandshakeRejection, Identity,
-    LocalIdentity, NodePresence, PeerIdentity, PeerService, ReplicaState, StatusReport, warning,
+    LocalIdentity, NodePresence, PeerIdentity, PeerService, ReplicaState, StatusReport,
+    boot_conflict_warning,
 };
 use engine::consensus::{Handle, Inbox};
 
 /// Maximum number of nodes whose feature level is remembered before they become members. A cluster has at most 64
 /// members.
-const LEVELS_MAX: usize = 1_024;
+const TRACKED_FEATURE_LEVELS_MAX: usize = 1_024;
 
 /// Maximum boot number (the count of process starts). Larger ones are ignored, because it must always be possible to
 /// increment them.
@@ -36,7 +37,7 @@ const BOOT_MAX: u64 = u64::MAX / 2;
 
 /// An existing cluster lists this node as a member although its data directory is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Conflict {
+pub(crate) struct BootstrapConflict {
     /// The existing cluster.
     pub(crate) cluster_id: ClusterId,
     /// The node that reported the conflict.
@@ -49,13 +50,13 @@ pub(crate) struct Conflict {
 #[derive(Debug)]
 pub(crate) struct Peers {
     local: LocalIdentity,
-    running: OnceLock<Running>,
+    running: OnceLock<AttachedRaftCore>,
     /// The service layer. The reference is weak, because the peer protocol owns this struct and outlives the services.
     services: OnceLock<Weak<Services>>,
     /// The feature level that each node announced when it last connected. Limited by the number of nodes that were ever
     /// members.
     levels: Mutex<HashMap<NodeId, (Incarnation, u32)>>,
-    conflict: watch::Sender<Option<Conflict>>,
+    conflict: watch::Sender<Option<BootstrapConflict>>,
     /// The latest boot number (the count of process starts) that members have seen for this data directory, if it is
     /// higher than the current one.
     old_copy: watch::Sender<Option<Boot>>,
@@ -68,7 +69,7 @@ pub(crate) struct Peers {
 }
 
 #[derive(Debug)]
-struct Running {
+struct AttachedRaftCore {
     handle: Handle,
     inbox: Inbox,
     reader: Arc<Reader>,
@@ -94,7 +95,7 @@ impl Peers {
 
     /// Connects this with the raft core. Before this call, messages are dropped.
     pub(crate) fn attach(&self, handle: Handle, inbox: Inbox, reader: Arc<Reader>, has_token: bool) {
-        let running = Running {
+        let running = AttachedRaftCore {
             handle,
             inbox,
             reader,
@@ -119,14 +120,14 @@ impl Peers {
         (*incarnation == member.incarnation).then_some(*level)
     }
 
-    /// Notifies of a [`Conflict`].
-    pub(crate) fn conflicts(&self) -> watch::Receiver<Option<Conflict>> {
+    /// Notifies of a [`BootstrapConflict`].
+    pub(crate) fn conflicts(&self) -> watch::Receiver<Option<BootstrapConflict>> {
         self.conflict.subscribe()
     }
 
     /// Notifies when members have seen a later boot (process start) of this data directory, which means that the
     /// directory is stale.
-    pub(crate) fn old_copy(&self) -> watch::Receiver<Option<Boot>> {
+    pub(crate) fn watch_stale_data_dir(&self) -> watch::Receiver<Option<Boot>> {
         self.old_copy.subscribe()
     }
 
@@ -144,7 +145,7 @@ impl Peers {
         if let (CallerKind::Member, Some(cluster_id), true) =
             (member.kind, member.identity.cluster_id, is_forming)
         {
-            self.conflict.send_replace(Some(Conflict {
+            self.conflict.send_replace(Some(BootstrapConflict {
                 cluster_id,
                 reported_by: member.identity.node_id,
                 address: member.identity.address.clone(),
@@ -152,47 +153,50 @@ impl Peers {
         }
     }
 
-    async fn answer(&self, from: &PeerIdentity, call: Call) -> CallReply {
+    async fn handle_call(&self, from: &PeerIdentity, call: Call) -> CallReply {
         let Some(running) = self.running.get() else {
-            return CallReply::rejected(
+            return CallReply::rejection(
                 CallRejectionReason::Unavailable,
                 "the node is starting: try again",
             );
         };
-        let Running { handle, reader, .. } = running;
+        let AttachedRaftCore { handle, reader, .. } = running;
         match call {
             Call::Status => self.status(handle),
             Call::WhoAreYou => CallReply::Presence(NodePresence {
                 identity: (*self.local.get()).clone(),
                 configuration: handle.status().raft.configuration.clone(),
             }),
-            Call::Join(_) if !engine::platform::IS_PRODUCTION_PLATFORM => {
-                CallReply::rejected(CallRejectionReason::NotAllowed, super::formation::ONLY_ON_LINUX)
-            }
+            Call::Join(_) if !engine::platform::IS_PRODUCTION_PLATFORM => CallReply::rejection(
+                CallRejectionReason::NotAllowed,
+                super::formation::CLUSTER_REQUIRES_LINUX_MESSAGE,
+            ),
             Call::Join(member) => {
-                match too_old(reader.feature_level(), from).or(running.secrets_rejection(&member)) {
+                match feature_level_rejection(reader.feature_level(), from)
+                    .or(running.secrets_rejection(&member))
+                {
                     Some(sentence) if handle.status().leads() => {
-                        CallReply::rejected(CallRejectionReason::NotAllowed, sentence)
+                        CallReply::rejection(CallRejectionReason::NotAllowed, sentence)
                     }
                     _ => self.join(handle, from, member).await,
                 }
             }
-            Call::Change(change) => self.change(handle, change).await,
-            Call::Transfer(to) => self.transfer(handle, to).await,
-            Call::Ask(question) => self.ask(question).await,
+            Call::Change(change) => self.change_membership(handle, change).await,
+            Call::Transfer(to) => self.transfer_leadership(handle, to).await,
+            Call::Ask(question) => self.handle_query(question).await,
         }
     }
 
-    async fn ask(&self, question: Bytes) -> CallReply {
+    async fn handle_query(&self, question: Bytes) -> CallReply {
         let Some(services) = self.services.get().and_then(Weak::upgrade) else {
-            return CallReply::rejected(
+            return CallReply::rejection(
                 CallRejectionReason::Unavailable,
                 "the node is starting or stopping: try again",
             );
         };
         match services.handle_peer_query(question).await {
             Some(answer) => CallReply::Answer(answer),
-            None => CallReply::rejected(
+            None => CallReply::rejection(
                 CallRejectionReason::UnknownCall,
                 "this node's version does not support the request: upgrade the node",
             ),
@@ -219,8 +223,12 @@ impl Peers {
             .map_or_else(Vec::new, |services| services.cluster.notices.all());
         let (problems, notices): (Vec<Notice>, Vec<Notice>) =
             notices.into_iter().partition(|notice| notice.is_problem);
-        let sentences =
-            |notices: &[Notice]| -> Vec<String> { notices.iter().map(|notice| notice.of(node)).collect() };
+        let sentences = |notices: &[Notice]| -> Vec<String> {
+            notices
+                .iter()
+                .map(|notice| notice.message_for_node(node))
+                .collect()
+        };
         CallReply::Status(Box::new(StatusReport {
             identity: (*self.local.get()).clone(),
             status: core,
@@ -255,8 +263,8 @@ impl Peers {
 }
 
 impl PeerService for Peers {
-    fn raft(&self, from: &PeerIdentity, messages: Vec<Message>) {
-        let Some(Running { inbox, .. }) = self.running.get() else {
+    fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>) {
+        let Some(AttachedRaftCore { inbox, .. }) = self.running.get() else {
             return;
         };
         let count = messages.len();
@@ -270,12 +278,12 @@ impl PeerService for Peers {
     }
 
     fn call<'a>(&'a self, from: &'a PeerIdentity, call: Call) -> BoxFuture<'a, CallReply> {
-        Box::pin(self.answer(from, call))
+        Box::pin(self.handle_call(from, call))
     }
 
-    fn unreachable(&self, peer: NodeId) {
+    fn on_peer_unreachable(&self, peer: NodeId) {
         if let Some(running) = self.running.get() {
-            running.inbox.unreachable(peer);
+            running.inbox.report_unreachable(peer);
         }
     }
 
@@ -288,10 +296,10 @@ impl PeerService for Peers {
         } = peer.identity;
         let is_member = self.running.get().is_some_and(|running| {
             let status = running.handle.status();
-            status.raft.configuration.incarnation_of(node_id) == Some(incarnation)
+            status.raft.configuration.member_incarnation(node_id) == Some(incarnation)
         });
         let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
-        if is_member || levels.len() < LEVELS_MAX {
+        if is_member || levels.len() < TRACKED_FEATURE_LEVELS_MAX {
             levels.insert(node_id, (incarnation, feature_level));
         }
         drop(levels);
@@ -300,7 +308,7 @@ impl PeerService for Peers {
 
     fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, why: &HandshakeRejection) {
         self.record_conflict(caller);
-        if let Some(sentence) = warning(caller, why) {
+        if let Some(sentence) = boot_conflict_warning(caller, why) {
             self.warnings.add(caller.identity.node_id, sentence, why);
         }
     }
@@ -310,7 +318,7 @@ impl PeerService for Peers {
         services.is_some_and(|services| services.cluster.readiness.check_log_readable().is_ok())
     }
 
-    fn on_rejected_by(&self, _peer: NodeId, why: &HandshakeRejection) {
+    fn on_rejected_by_peer(&self, _peer: NodeId, why: &HandshakeRejection) {
         if let HandshakeRejection::LeftBehind { .. } = why {
             self.left_behind.get_or_init(|| why.to_string());
         }

@@ -15,7 +15,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Proposes `address` as the new address of this node whenever the membership has a different one. Never returns,
 /// because a node that starts with an old log may find its address there and only later receive a change to it.
-pub(crate) async fn announce(handle: Handle, transport: Transport, address: String) {
+pub(crate) async fn announce_address(handle: Handle, transport: Transport, address: String) {
     loop {
         let status = handle.status();
         let id = status.identity.id;
@@ -33,7 +33,7 @@ pub(crate) async fn announce(handle: Handle, transport: Transport, address: Stri
                 to = address,
                 "the address of this node has changed; notifying the cluster"
             );
-            if let Err(obstacle) = attempt(&handle, &transport, &status, member).await {
+            if let Err(obstacle) = try_update_address(&handle, &transport, &status, member).await {
                 tracing::warn!(
                     obstacle,
                     "failed to update the address of this node in the cluster; retrying"
@@ -44,7 +44,7 @@ pub(crate) async fn announce(handle: Handle, transport: Transport, address: Stri
     }
 }
 
-async fn attempt(
+async fn try_update_address(
     handle: &Handle,
     transport: &Transport,
     status: &NodeStatus,

@@ -79,7 +79,7 @@ pub(crate) async fn watch(handle: Handle, transport: Transport, removal: watch::
         if !std::mem::replace(&mut was_alone, true) {
             continue;
         }
-        let Some(report) = ask(&transport, &status).await else {
+        let Some(report) = query_excluding_leader(&transport, &status).await else {
             sighting = None;
             continue;
         };
@@ -89,7 +89,7 @@ pub(crate) async fn watch(handle: Handle, transport: Transport, removal: watch::
             last: report.status.last,
         };
         match sighting {
-            Some(first) if confirms(&first, &report) => {
+            Some(first) if confirms_removal(&first, &report) => {
                 let found = Removal {
                     node: status.identity.id,
                     reported_by: seen.leader,
@@ -107,7 +107,7 @@ pub(crate) async fn watch(handle: Handle, transport: Transport, removal: watch::
 }
 
 /// The status of a leader that does not list this node, if there is one.
-async fn ask(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
+async fn query_excluding_leader(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
     let members = status.raft.configuration.members.values();
     for member in members.filter(|member| member.id != status.identity.id) {
         let Ok(CallReply::Status(report)) = transport.call(member, &Call::Status, QUERY_TIMEOUT).await else {
@@ -125,10 +125,10 @@ fn is_leader_excluding_this_node(report: &StatusReport, status: &NodeStatus) -> 
     report.status.role == RoleKind::Leader
         && report.status.term >= status.raft.term
         && report.status.committed >= status.raft.committed
-        && report.status.configuration.incarnation_of(own.id) != Some(own.incarnation)
+        && report.status.configuration.member_incarnation(own.id) != Some(own.incarnation)
 }
 
-fn confirms(first: &RemovalObservation, report: &StatusReport) -> bool {
+fn confirms_removal(first: &RemovalObservation, report: &StatusReport) -> bool {
     first.leader == report.identity.node_id
         && first.term == report.status.term
         && report.status.committed >= first.last

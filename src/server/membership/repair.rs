@@ -11,7 +11,7 @@ use raft::{Configuration, NodeId};
 use tokio::sync::watch;
 
 use crate::service::cluster::Cluster;
-use crate::service::cluster::members::{MemberRole, MemberSpace, MemberState};
+use crate::service::cluster::members::{MemberDiskStatus, MemberRole, MemberState};
 use domain::state::Reader;
 use engine::clock;
 use engine::consensus::Handle;
@@ -31,7 +31,7 @@ const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The next action of a corrupt member.
 #[derive(Debug, PartialEq, Eq)]
-enum Step {
+enum RepairStep {
     Wait,
     /// The leader transfers leadership to this member.
     HandOver(NodeId),
@@ -50,13 +50,13 @@ pub(crate) async fn watch(
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();
-        let members = match reader.verifier().verdict().damage().is_empty() {
+        let members = match reader.verifier().latest_report().corruption_messages().is_empty() {
             true => Vec::new(),
             false => cluster.members().await,
         };
         looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
-            Step::Wait => 0,
-            Step::HandOver(to) => {
+            RepairStep::Wait => 0,
+            RepairStep::HandOver(to) => {
                 if let Err(refusal) = handle
                     .transfer(Some(to), clock::now() + LEADER_TRANSFER_TIMEOUT)
                     .await
@@ -65,8 +65,8 @@ pub(crate) async fn watch(
                 }
                 0
             }
-            Step::Repair(after) if looks + 1 < after => looks + 1,
-            Step::Repair(_) => {
+            RepairStep::Repair(after) if looks + 1 < after => looks + 1,
+            RepairStep::Repair(_) => {
                 is_due.send_replace(true);
                 return;
             }
@@ -77,17 +77,12 @@ pub(crate) async fn watch(
 /// Whether the volume has space for a snapshot and the new tables, in addition to the corrupt tables, which stay in
 /// `aside/`.
 fn has_space_for_repair(member: &MemberState) -> bool {
-    member.space == MemberSpace::Ample && member.free_bytes >= 3 * member.stored_bytes
+    member.space == MemberDiskStatus::Ample && member.free_bytes >= 3 * member.stored_bytes
 }
 
-fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> Step {
-    let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|folder| folder.counts);
-    let is_damaged = |member: &MemberState| {
-        member
-            .folder
-            .as_ref()
-            .is_some_and(|folder| !folder.damage.is_empty())
-    };
+fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> RepairStep {
+    let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|dir| dir.counts);
+    let is_damaged = |member: &MemberState| member.folder.as_ref().is_some_and(|dir| !dir.damage.is_empty());
     let others = || members.iter().filter(|member| member.id != here.0);
     let other_voters = || others().filter(|member| voters.is_voter(NodeId(member.id)));
     let are_majority = voters.has_quorum(|id| others().any(|member| member.id == id.0 && counts(member)));
@@ -96,21 +91,23 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> S
         .iter()
         .filter(|member| member.role == MemberRole::Leader)
         .max_by_key(|member| member.term);
-    let Some(leader) = leader else { return Step::Wait };
+    let Some(leader) = leader else {
+        return RepairStep::Wait;
+    };
     // This applies even if the others are not a majority: a new member needs a leader that can send its tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
-        return intact.map_or(Step::Wait, |member| Step::HandOver(NodeId(member.id)));
+        return intact.map_or(RepairStep::Wait, |member| RepairStep::HandOver(NodeId(member.id)));
     }
     let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
     let has_room = members
         .iter()
         .any(|member| member.id == here.0 && has_space_for_repair(member));
     if !has_room || !are_majority || is_any_catching_up || is_damaged(leader) || !is_next {
-        return Step::Wait;
+        return RepairStep::Wait;
     }
     let is_any_silent = other_voters().any(|member| !member.is_reachable);
-    Step::Repair(if is_any_silent {
+    RepairStep::Repair(if is_any_silent {
         CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE
     } else {
         CONSECUTIVE_CHECKS_MIN
@@ -124,14 +121,14 @@ mod tests {
 
     /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
     /// (unresponsive). The leader's letter is upper case.
-    fn step(letters: &str, here: u64) -> Step {
+    fn step(letters: &str, here: u64) -> RepairStep {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
             is_reachable: letter != 's',
             space: if letter == 'f' {
-                MemberSpace::Low
+                MemberDiskStatus::Low
             } else {
-                MemberSpace::Ample
+                MemberDiskStatus::Ample
             },
             role: if letter.is_uppercase() {
                 MemberRole::Leader
@@ -155,24 +152,24 @@ mod tests {
 
     #[test]
     fn repair_requires_other_majority_and_intact_leader() {
-        assert_eq!(step("Idi", 2), Step::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(step("Idi", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
         for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
-            assert_eq!(step(letters, 2), Step::Wait, "{letters}");
+            assert_eq!(step(letters, 2), RepairStep::Wait, "{letters}");
         }
-        assert_eq!(step("D", 1), Step::Wait);
-        assert_eq!(step("Ddi", 1), Step::HandOver(NodeId(3)));
-        assert_eq!(step("Di", 1), Step::HandOver(NodeId(2)));
-        assert_eq!(step("Ddd", 1), Step::Wait);
+        assert_eq!(step("D", 1), RepairStep::Wait);
+        assert_eq!(step("Ddi", 1), RepairStep::HandOver(NodeId(3)));
+        assert_eq!(step("Di", 1), RepairStep::HandOver(NodeId(2)));
+        assert_eq!(step("Ddd", 1), RepairStep::Wait);
     }
 
     #[test]
     fn members_repair_one_at_a_time() {
-        assert_eq!(step("Iddii", 2), Step::Repair(CONSECUTIVE_CHECKS_MIN));
-        assert_eq!(step("Iddii", 3), Step::Wait);
+        assert_eq!(step("Iddii", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
+        assert_eq!(step("Iddii", 3), RepairStep::Wait);
         assert_eq!(
             step("Isdii", 3),
-            Step::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
+            RepairStep::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
         );
-        assert_eq!(step("Icdii", 3), Step::Wait);
+        assert_eq!(step("Icdii", 3), RepairStep::Wait);
     }
 }

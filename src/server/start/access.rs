@@ -4,11 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::service::access::{Access, Area};
+use crate::service::access::{Access, ApiArea};
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::node::ThisNode;
 use crate::service::base::wall_clock::WallClock;
-use domain::access::{CONFIGURED_SECRETS_MAX, Edit, PasswordHash, SECRET_TEXT_MAX, SecretsChange, TokenKeys};
+use domain::access::{
+    CONFIGURED_SECRETS_MAX, DirectoryEdit, PasswordHash, SECRET_LENGTH_MAX, SecretsChange, TokenKeys,
+};
 use domain::state::{Author, Command, Feature, Outcome, Reader};
 use engine::clock;
 use engine::consensus::Handle;
@@ -40,14 +42,14 @@ pub(crate) async fn prepare(
     }
     let cluster = node.cluster_name();
     tokio::join!(
-        begin(&handle, &reader, &access, &node, &settings),
+        run_initial_setup(&handle, &reader, &access, &node, &settings),
         maintain_secrets(&handle, &reader, cluster, &settings, &wall_clock),
     );
 }
 
 /// Makes the leader store a secret and create the first administrator, as soon as the feature level of the cluster
 /// allows it. While there is no administrator, every node logs the set-up code. Returns when everything exists.
-async fn begin(
+async fn run_initial_setup(
     handle: &Handle,
     reader: &Reader,
     access: &Access,
@@ -58,27 +60,27 @@ async fn begin(
         warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
-    let is_first_start = reader.access().secret().is_none();
+    let is_first_start = reader.access_directory().secret().is_none();
     loop {
-        let directory = reader.access();
+        let directory = reader.access_directory();
         let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
         if directory.secret().is_some() && has_administrator {
             break;
         }
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
-        if !reader.has(Feature::AccessControl) || !handle.status().leads() {
+        if !reader.has_feature(Feature::AccessControl) || !handle.status().leads() {
             continue;
         }
         if directory.secret().is_none() {
             // From feature level 3 on, `maintain_secrets` stores the secret.
-            if !reader.has(Feature::SecretRotation) {
-                propose(handle, &failures, Edit::KeepSecret(new_secret().into())).await;
+            if !reader.has_feature(Feature::SecretRotation) {
+                propose(handle, &failures, DirectoryEdit::KeepSecret(new_secret().into())).await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
-            match tokio::task::spawn_blocking(move || PasswordHash::of(&text)).await {
+            match tokio::task::spawn_blocking(move || PasswordHash::from_password(&text)).await {
                 Ok(Ok(password)) => {
-                    let edit = Edit::Begin {
+                    let edit = DirectoryEdit::Begin {
                         user: user.as_str().into(),
                         password,
                     };
@@ -105,11 +107,11 @@ fn log_first_steps(access: &Access, url: &str) {
              '{url}/nacos/v1/auth/users/admin' -d 'setupCode={code}' -d 'password=...'"
         );
     }
-    let applications = match access.requires_auth(Area::Applications) {
+    let applications = match access.requires_auth(ApiArea::Applications) {
         true => "required for applications",
         false => "not required for applications",
     };
-    let console = match access.requires_auth(Area::Access) {
+    let console = match access.requires_auth(ApiArea::Access) {
         true => "required for the console",
         false => "not required for the console",
     };
@@ -123,7 +125,10 @@ fn log_first_steps(access: &Access, url: &str) {
 
 /// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.
 async fn warn_if_password_quoted(reader: &Reader, user: &str, password: &settings::Secret) {
-    let stored = reader.access().user(user).map(|user| user.password.clone());
+    let stored = reader
+        .access_directory()
+        .user(user)
+        .map(|user| user.password.clone());
     let (Some(stored), Some(quoted)) = (stored, password.expose_quoted()) else {
         return;
     };
@@ -150,25 +155,26 @@ async fn maintain_secrets(
     let own = settings.token_keys.as_deref().map(TokenKeys::secrets);
     let own = own.unwrap_or_default().iter();
     let set: Vec<_> = own
-        .filter(|secret| secret.len() <= SECRET_TEXT_MAX)
+        .filter(|secret| secret.len() <= SECRET_LENGTH_MAX)
         .take(CONFIGURED_SECRETS_MAX)
         .cloned()
         .collect();
     let mut is_stored = false;
     let failures = FailureLog::new("storing the token secrets");
     loop {
-        let directory = reader.access();
-        let is_urgent = !is_stored && (directory.secret().is_none() || reader.has(Feature::SecretRotation));
+        let directory = reader.access_directory();
+        let is_urgent =
+            !is_stored && (directory.secret().is_none() || reader.has_feature(Feature::SecretRotation));
         let pause = if is_urgent {
             SETUP_CHECK_INTERVAL
         } else {
             SECRETS_CHECK_INTERVAL
         };
         tokio::time::sleep(pause).await;
-        if !reader.has(Feature::SecretRotation) {
+        if !reader.has_feature(Feature::SecretRotation) {
             continue;
         }
-        let (directory, now_s) = (reader.access(), clock::wall_ms().unsigned_abs() / 1_000);
+        let (directory, now_s) = (reader.access_directory(), clock::wall_ms().unsigned_abs() / 1_000);
         let secrets = directory.secrets();
         is_stored |= directory.secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
@@ -181,20 +187,20 @@ async fn maintain_secrets(
                 set: set.clone(),
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
-            is_stored = propose(handle, &failures, Edit::ChangeSecrets(change)).await;
+            is_stored = propose(handle, &failures, DirectoryEdit::ChangeSecrets(change)).await;
         } else if let Some(now_s) = wall_clock
-            .settled_ms()
+            .settled_now_ms()
             .map(|now_ms| now_ms.unsigned_abs() / 1_000)
             && secrets.has_expired_secret(now_s)
             && handle.status().leads()
         {
-            propose(handle, &failures, Edit::ForgetSecrets(now_s)).await;
+            propose(handle, &failures, DirectoryEdit::ForgetSecrets(now_s)).await;
         }
     }
 }
 
 /// Returns whether the change was applied.
-async fn propose(handle: &Handle, failures: &FailureLog, edit: Edit) -> bool {
+async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) -> bool {
     let author = Author {
         now_ms: clock::wall_ms(),
         ..Author::default()
@@ -213,5 +219,5 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: Edit) -> bool {
 
 /// 32 random bytes in base64, the form also used in the settings.
 fn new_secret() -> String {
-    domain::access::encoded(&rand::random::<[u8; 32]>())
+    domain::access::encode_base64(&rand::random::<[u8; 32]>())
 }

@@ -58,23 +58,31 @@ mod tests {
 
     const GIB: usize = 1 << 30;
 
-    fn warned(memory_bytes: usize, machine_bytes: usize, files: usize) -> String {
-        let capacity = Capacity::new(memory_bytes, capacity::connections_for(memory_bytes), files);
+    fn warnings_text(memory_bytes: usize, machine_bytes: usize, files: usize) -> String {
+        let capacity = Capacity::new(
+            memory_bytes,
+            capacity::connections_max_for_memory(memory_bytes),
+            files,
+        );
         warnings(&capacity, machine_bytes).join("\n")
     }
 
     #[test]
     fn typical_nodes_get_no_warning() {
         for memory_bytes in [0, 4 * GIB, 64 * GIB] {
-            assert_eq!(warned(memory_bytes, memory_bytes, 20_000), "");
+            assert_eq!(warnings_text(memory_bytes, memory_bytes, 20_000), "");
         }
     }
 
     #[test]
     fn insufficient_resources_are_reported() {
-        assert!(warned(GIB, GIB, usize::MAX).contains("2044 MiB of memory, but it has only 1024 MiB"));
-        assert!(warned(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
-        assert!(warned(8 * GIB, 64 * GIB, 20_000).contains("allows only 20000 of 90294 gRPC connections"));
-        assert!(warned(8 * GIB, 8 * GIB, 3_000).contains("allows only 3000 of 90294 gRPC connections"));
+        assert!(warnings_text(GIB, GIB, usize::MAX).contains("2044 MiB of memory, but it has only 1024 MiB"));
+        assert!(warnings_text(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
+        assert!(
+            warnings_text(8 * GIB, 64 * GIB, 20_000).contains("allows only 20000 of 90294 gRPC connections")
+        );
+        assert!(
+            warnings_text(8 * GIB, 8 * GIB, 3_000).contains("allows only 3000 of 90294 gRPC connections")
+        );
     }
 }

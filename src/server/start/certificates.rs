@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 use engine::tls::{CertificateKeyPair, Files, Protocol, Reloadable, Tls};
@@ -35,7 +35,8 @@ impl Certificates {
                 client_authorities: network.tls_client_authorities.clone(),
             };
             let folder = folder.clone();
-            let loaded = blocking(move || Tls::load_or_saved(files, protocol, Some(&folder))).await?;
+            let loaded =
+                run_blocking(move || Tls::load_with_fallback(files, protocol, Some(&folder))).await?;
             Ok(Some(loaded.with_context(|| {
                 format!("invalid TLS configuration: fix or unset {names}")
             })?))
@@ -58,8 +59,8 @@ impl Certificates {
                 load(&network.http_tls, Protocol::Http1, names).await?
             }
         };
-        let grpc = grpc.map(|tls| tls.required(network.grpc_tls_required));
-        let http = http.map(|tls| tls.required(network.http_tls_required));
+        let grpc = grpc.map(|tls| tls.with_required(network.grpc_tls_required));
+        let http = http.map(|tls| tls.with_required(network.http_tls_required));
         let (grpc, http) = (grpc.map(Arc::new), http.map(Arc::new));
         Ok(Certificates { grpc, http, folder })
     }
@@ -79,11 +80,11 @@ impl Certificates {
         let ports = self.clone();
         shutdown.spawn_while_running(async move {
             // A failure is logged where it occurs.
-            let _done = blocking(move || ports.store_copies()).await;
+            let _done = run_blocking(move || ports.store_fallback_copies()).await;
         });
-        for tls in self.distinct() {
-            let (kept, folder) = (tls.clone(), self.folder.clone());
-            let keep = move || kept.save_copies(&folder);
+        for tls in self.distinct_tls_configs() {
+            let (kept, dir) = (tls.clone(), self.folder.clone());
+            let keep = move || kept.save_copies(&dir);
             shutdown.spawn_while_running(
                 tls.key_pair()
                     .clone()
@@ -96,9 +97,12 @@ impl Certificates {
         }
     }
 
-    fn store_copies(&self) {
+    fn store_fallback_copies(&self) {
         for protocol in [Protocol::Http2, Protocol::Http1] {
-            match self.distinct().find(|tls| tls.port() == protocol.name()) {
+            match self
+                .distinct_tls_configs()
+                .find(|tls| tls.port() == protocol.name())
+            {
                 Some(tls) => tls.save_copies(&self.folder),
                 None => Tls::delete_copies(&self.folder, protocol),
             }
@@ -106,7 +110,7 @@ impl Certificates {
     }
 
     /// The distinct TLS configurations. Omits the HTTP port if it uses the files of the gRPC port.
-    fn distinct(&self) -> impl Iterator<Item = &Arc<Tls>> {
+    fn distinct_tls_configs(&self) -> impl Iterator<Item = &Arc<Tls>> {
         let http = self.http.iter().filter(|http| {
             let grpc = self.grpc.as_ref();
             grpc.is_none_or(|grpc| !Arc::ptr_eq(grpc.key_pair(), http.key_pair()))

@@ -7,9 +7,9 @@ use raft::NodeId;
 use storage::{DataDir, OpenedStorage, VerificationReport};
 
 use crate::http::Startup;
-use crate::server::blocking;
 use crate::server::membership::bootstrap::{self, BootstrapDecision, BootstrapListener};
-use crate::server::membership::formation::{self, BOOTSTRAP_LISTEN_PERIOD, FormationPlan};
+use crate::server::membership::formation::{self, BOOTSTRAP_PEER_WAIT, FormationPlan};
+use crate::server::run_blocking;
 use crate::server::tasks::quarantine;
 use domain::state::{Reader, State};
 use engine::clock;
@@ -23,7 +23,7 @@ const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Initializes the data directory as part of a cluster. Returns the listener, which a bootstrapping node uses in the
 /// meantime.
-pub(crate) async fn form(
+pub(crate) async fn bootstrap_or_join(
     settings: &Settings,
     token: &ClusterToken,
     mut grpc: Listener,
@@ -31,9 +31,9 @@ pub(crate) async fn form(
     startup: &Startup,
 ) -> anyhow::Result<(DataDir, Listener)> {
     let dir = settings.storage.dir.clone();
-    let mut folder = blocking(move || DataDir::open(dir)).await??;
-    let plan = formation::plan(&folder, &settings.cluster)?;
-    formation::check_system(plan)?;
+    let mut directory = run_blocking(move || DataDir::open(dir)).await??;
+    let plan = formation::plan(&directory, &settings.cluster)?;
+    formation::check_platform(plan)?;
     if plan != FormationPlan::Open {
         formation::warn_of_ipv6(settings).await;
     }
@@ -45,22 +45,22 @@ pub(crate) async fn form(
             begun,
         } => {
             if token.is_set() {
-                startup.set(
+                startup.set_status(
                     "this node has an empty data directory and is checking for an existing cluster before it \
                      bootstraps a new one",
                 );
                 grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
             }
-            formation::bootstrap_cluster(&mut folder, &settings.cluster, incarnation, cluster_id, begun)?;
+            formation::bootstrap_cluster(&mut directory, &settings.cluster, incarnation, cluster_id, begun)?;
         }
         FormationPlan::Join { incarnation, begun } => {
-            let joining = formation::Joining {
+            let joining = formation::JoiningNode {
                 incarnation,
                 begun,
                 through: None,
                 feature_level,
             };
-            formation::join(&mut folder, &settings.cluster, token, joining, startup).await?;
+            formation::join(&mut directory, &settings.cluster, token, joining, startup).await?;
         }
         FormationPlan::Gather { incarnation, begun } => {
             let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
@@ -71,26 +71,26 @@ pub(crate) async fn form(
             match gathered? {
                 BootstrapDecision::Founder => {
                     formation::bootstrap_cluster(
-                        &mut folder,
+                        &mut directory,
                         cluster,
                         incarnation,
-                        formation::new_cluster(),
+                        formation::new_cluster_id(),
                         false,
                     )?;
                 }
                 BootstrapDecision::Member(address) => {
-                    let joining = formation::Joining {
+                    let joining = formation::JoiningNode {
                         incarnation,
                         begun,
                         through: Some(address),
                         feature_level,
                     };
-                    formation::join(&mut folder, cluster, token, joining, startup).await?;
+                    formation::join(&mut directory, cluster, token, joining, startup).await?;
                 }
             }
         }
     }
-    Ok((folder, grpc))
+    Ok((directory, grpc))
 }
 
 /// Listens for members of an existing cluster that list this node, in which case it must not bootstrap a new cluster.
@@ -103,12 +103,12 @@ async fn listen_before_bootstrap(
 ) -> anyhow::Result<Listener> {
     let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
     tracing::info!(
-        seconds = BOOTSTRAP_LISTEN_PERIOD.as_secs(),
+        seconds = BOOTSTRAP_PEER_WAIT.as_secs(),
         "the data directory is empty; checking whether this node is a member of an existing cluster before \
          bootstrapping a new one"
     );
     let mut conflicts = anteroom.peers.conflicts();
-    let listed = tokio::time::timeout(BOOTSTRAP_LISTEN_PERIOD, conflicts.wait_for(Option::is_some)).await;
+    let listed = tokio::time::timeout(BOOTSTRAP_PEER_WAIT, conflicts.wait_for(Option::is_some)).await;
     let conflict = listed
         .ok()
         .and_then(Result::ok)
@@ -122,19 +122,19 @@ async fn listen_before_bootstrap(
 
 /// Opens the directory and loads its state. A member replaces a state that is too corrupt to be loaded.
 pub(crate) async fn load(
-    folder: DataDir,
+    dir: DataDir,
     settings: &Settings,
     level: u32,
 ) -> anyhow::Result<(OpenedStorage, State, Arc<Reader>)> {
-    let (mut opened, mut is_replaced) = (open(folder, settings, false).await?, false);
+    let (mut opened, mut is_replaced) = (open(dir, settings, false).await?, false);
     loop {
         let (tables, verifier) = (opened.tables.clone(), opened.tables.verifier().clone());
-        let error = match blocking(move || State::open_with_max_level(tables, level)).await? {
+        let error = match run_blocking(move || State::open_with_max_level(tables, level)).await? {
             Ok((state, reader)) => return Ok((opened, state, reader)),
             Err(domain::state::OpenError::Storage(error)) if !error.is_os_error() && !is_replaced => error,
             Err(error) => return Err(error.into()),
         };
-        let VerificationReport { state: damage, .. } = blocking(move || verifier.verify_now()).await?;
+        let VerificationReport { state: damage, .. } = run_blocking(move || verifier.verify_now()).await?;
         anyhow::ensure!(!damage.is_empty(), error);
         drop(opened);
         (opened, is_replaced) = (open(relock(settings).await?, settings, true).await?, true);
@@ -146,7 +146,7 @@ pub(crate) async fn relock(settings: &Settings) -> anyhow::Result<DataDir> {
     let deadline = clock::now() + LOCK_RELEASE_TIMEOUT;
     loop {
         let dir = settings.storage.dir.clone();
-        match blocking(move || DataDir::open(dir)).await? {
+        match run_blocking(move || DataDir::open(dir)).await? {
             // The last task that uses the directory is about to release its lock.
             Err(storage::OpenError::Locked { .. }) if clock::now() < deadline => {}
             taken => return Ok(taken?),
@@ -156,7 +156,7 @@ pub(crate) async fn relock(settings: &Settings) -> anyhow::Result<DataDir> {
 
 /// Opens the directory and logs what it contains. See [`storage::Options::repairs_state`].
 pub(crate) async fn open(
-    folder: DataDir,
+    directory: DataDir,
     settings: &Settings,
     repairs_state: bool,
 ) -> anyhow::Result<OpenedStorage> {
@@ -167,13 +167,13 @@ pub(crate) async fn open(
         layout: domain::state::LAYOUT,
         ..storage::Options::default()
     };
-    let opened = blocking(move || folder.start(options)).await??;
+    let opened = run_blocking(move || directory.start(options)).await??;
     for finding in &opened.findings {
         tracing::warn!("{finding}");
     }
     let dir = settings.storage.dir.clone();
-    let kept = blocking(move || quarantine::bytes(&dir)).await?;
-    if kept >= quarantine::WARN_FROM_BYTES {
+    let kept = run_blocking(move || quarantine::quarantine_size_bytes(&dir)).await?;
+    if kept >= quarantine::WARNING_THRESHOLD_BYTES {
         tracing::warn!("{}", quarantine::warning_message(kept));
     }
     if let Some(since) = opened.recovered.suspicion {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use raft::NodeId;
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use crate::service::follow::pending::LocalChanges;
 use crate::service::naming::lost::LostServices;
 use domain::model::ServiceKey;
@@ -15,7 +15,7 @@ use domain::naming::Filter;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
-use engine::discovery::{Discovery, DiscoveryParts, OnEvents, ResponseFormat};
+use engine::discovery::{Discovery, DiscoveryParts, RegistryEventCallback, ResponseFormat};
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 
@@ -24,7 +24,7 @@ pub(crate) async fn open(
     node: NodeId,
     folder: PathBuf,
     state: Arc<Reader>,
-    on_events: OnEvents,
+    on_events: RegistryEventCallback,
     capacity: Arc<Capacity>,
 ) -> anyhow::Result<Arc<Discovery>> {
     let rows = move || {
@@ -41,21 +41,21 @@ pub(crate) async fn open(
         rows: Box::new(rows),
         capacity,
     };
-    Ok(blocking(move || Discovery::open(parts)).await??)
+    Ok(run_blocking(move || Discovery::open(parts)).await??)
 }
 
 /// Reports registry changes to UDP and gRPC subscribers, to the list of lost services, and to the sync with a remote
 /// registry.
-pub(crate) fn notify(
+pub(crate) fn notify_observers(
     udp: Arc<UdpPush>,
     grpc: Arc<NamingPush>,
     lost: Arc<LostServices>,
     followed: Arc<LocalChanges>,
-) -> OnEvents {
+) -> RegistryEventCallback {
     Box::new(move |events| {
         udp.on_events(&events);
         lost.on_events(&events);
-        followed.on_registry(&events);
+        followed.on_registry_events(&events);
         grpc.on_events(events);
     })
 }
@@ -106,7 +106,7 @@ pub(crate) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
     let render = |service: &ServiceKey| {
         discovery
-            .list(service, &everything, ResponseFormat::Grpc)
+            .query_shared_json(service, &everything, ResponseFormat::Grpc)
             .size_bytes()
     };
     push.run(render).await;

@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use crate::service::access::external_accounts::ExternalAuthenticator;
 use engine::settings::{Company, Proxy};
 
@@ -12,6 +12,6 @@ use engine::settings::{Company, Proxy};
 /// One of the files is unusable. The server then does not start, because it would reject all external accounts.
 pub(crate) async fn open(settings: &Company, proxy: Option<Proxy>) -> anyhow::Result<ExternalAuthenticator> {
     let settings = settings.clone();
-    let opened = blocking(move || ExternalAuthenticator::new(&settings, proxy)).await?;
+    let opened = run_blocking(move || ExternalAuthenticator::new(&settings, proxy)).await?;
     opened.context("failed to initialize SSO and LDAP login")
 }

@@ -7,17 +7,17 @@ use raft::NodeId;
 
 use super::discovery;
 use crate::grpc::Connections;
-use crate::server::blocking;
-use crate::server::tasks::health_checks::Checks;
+use crate::server::run_blocking;
+use crate::server::tasks::health_checks::HealthCheckRunner;
 use crate::server::tasks::{lock_expiry, naming_sweep};
 use crate::service::ai::index::McpIndex;
-use crate::service::ai::resources::AppliedResources;
+use crate::service::ai::resources::AiResourceIndex;
 use crate::service::follow::pending::LocalChanges;
 use crate::service::locks::AppliedLocks;
 use crate::service::naming::lost::LostServices;
 use crate::service::naming::switches::SwitchStore;
-use crate::service::proposals::Schedules;
-use crate::service::webhooks::Wakeups;
+use crate::service::proposals::ScheduleWaker;
+use crate::service::webhooks::WebhookWaker;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
@@ -42,16 +42,16 @@ pub(crate) struct Observers {
     /// Runtime switches.
     pub(crate) board: Arc<SwitchStore>,
     /// Wakes the tasks of webhooks.
-    pub(crate) hooks: Arc<Wakeups>,
+    pub(crate) hooks: Arc<WebhookWaker>,
     pub(crate) locks: Arc<AppliedLocks>,
     /// Wakes the task that publishes scheduled proposals.
-    pub(crate) schedules: Arc<Schedules>,
+    pub(crate) schedules: Arc<ScheduleWaker>,
     /// MCP servers by name.
     pub(crate) mcp_servers: Arc<McpIndex>,
     /// Prompts and skills.
-    pub(crate) resources: Arc<AppliedResources>,
+    pub(crate) resources: Arc<AiResourceIndex>,
     /// Health checks of persistent instances.
-    pub(crate) checks: Checks,
+    pub(crate) checks: HealthCheckRunner,
     /// Clients that listen to configs.
     pub(crate) config_push: Arc<ConfigPush>,
     /// The memory limits, which must be updated with the memory used by the configs in `reader`.
@@ -74,23 +74,24 @@ impl Observers {
         );
         let lost = Arc::new(LostServices::default());
         let followed = Arc::new(LocalChanges::default());
-        let on_events = discovery::notify(
+        let on_events = discovery::notify_observers(
             Arc::clone(&udp_push),
             Arc::clone(&naming_push),
             Arc::clone(&lost),
             Arc::clone(&followed),
         );
-        let (folder, state) = (settings.storage.dir.clone(), Arc::clone(reader));
-        let discovery = discovery::open(node, folder, state, on_events, Arc::clone(capacity)).await?;
+        let (dir, state) = (settings.storage.dir.clone(), Arc::clone(reader));
+        let discovery = discovery::open(node, dir, state, on_events, Arc::clone(capacity)).await?;
         let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
-        let board = blocking(move || SwitchStore::open(state, switched)).await??;
+        let board = run_blocking(move || SwitchStore::open(state, switched)).await??;
         let state = Arc::clone(reader);
-        let locks = blocking(move || AppliedLocks::open(state)).await??;
+        let locks = run_blocking(move || AppliedLocks::open(state)).await??;
         let state = Arc::clone(reader);
-        let mcp_servers = blocking(move || McpIndex::open(state)).await?;
+        let mcp_servers = run_blocking(move || McpIndex::open(state)).await?;
         let state = Arc::clone(reader);
-        let resources = blocking(move || AppliedResources::open(state)).await??;
-        let checks = Checks::open(&settings.naming, Arc::clone(&discovery), Arc::clone(reader)).await?;
+        let resources = run_blocking(move || AiResourceIndex::open(state)).await??;
+        let checks =
+            HealthCheckRunner::open(&settings.naming, Arc::clone(&discovery), Arc::clone(reader)).await?;
         Ok(Observers {
             discovery,
             naming_push,
@@ -121,7 +122,7 @@ impl Observers {
             parts.hooks.on_change(&events);
             parts.locks.on_change(&events);
             parts.schedules.on_change(&events);
-            parts.followed.on_state(&events);
+            parts.followed.on_state_events(&events);
             parts.mcp_servers.on_change(&events);
             parts.resources.on_change(&events);
             parts.config_push.on_change(events);

@@ -47,7 +47,7 @@ impl Ports {
         let capacity = Arc::new(Capacity::new(
             settings.operation.memory_bytes,
             settings.network.grpc_connections_max,
-            files.protocol_max(),
+            files.connections_per_protocol_max(),
         ));
         let limits = Limits {
             connections_max: settings.network.grpc_connections_max.min(Semaphore::MAX_PERMITS),
@@ -78,7 +78,7 @@ impl Ports {
     /// Runs a startup step while serving probes. The step may report to them what it is waiting for.
     pub(crate) async fn serve_probes_during<T>(&self, step: impl Future<Output = T>) -> T {
         self.startup
-            .set("this node is starting and loading its data directory");
+            .set_status("this node is starting and loading its data directory");
         let (startup, tls) = (&self.startup, self.certificates.http.as_ref());
         let console = async {
             match &self.console {

@@ -23,8 +23,8 @@ pub(crate) fn notify_stopping() {
 /// the core's loop, so it stops reporting if the runtime is blocked.
 fn feed_watchdog() {
     static IS_RUNNING: AtomicBool = AtomicBool::new(false);
-    struct Running;
-    impl Drop for Running {
+    struct WatchdogTaskGuard;
+    impl Drop for WatchdogTaskGuard {
         fn drop(&mut self) {
             IS_RUNNING.store(false, Ordering::Relaxed);
         }
@@ -35,7 +35,7 @@ fn feed_watchdog() {
     if IS_RUNNING.swap(true, Ordering::Relaxed) {
         return;
     }
-    let running = Running;
+    let running = WatchdogTaskGuard;
     drop(Shutdown::new().spawn(async move {
         let _running = running;
         loop {

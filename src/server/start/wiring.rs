@@ -24,13 +24,13 @@ use crate::service::base::readiness::Readiness;
 use crate::service::base::wall_clock::WallClock;
 use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
-use crate::service::cluster::capacity::Gauges;
+use crate::service::cluster::capacity::CapacityGauges;
 use crate::service::cluster::notices::Notices;
 use crate::service::cluster::server_list::ServerList;
 use crate::service::config::Configs;
 use crate::service::dns::Dns;
-use crate::service::follow::{self, Follow, FollowerParts};
-use crate::service::imports::{Importer, Jobs};
+use crate::service::follow::{self, RegistrySync, SyncDependencies};
+use crate::service::imports::{ImportJobs, Importer};
 use crate::service::locks::Locks;
 use crate::service::metrics::Metrics;
 use crate::service::namespace::Namespaces;
@@ -42,7 +42,7 @@ use crate::service::peer_queries::PeerQuerier;
 use crate::service::proposals::{self, Proposals};
 use crate::service::release::Releases;
 use crate::service::webhooks::{self, Webhooks};
-use crate::service::{Migration, Naming, Operation, Services, Shared};
+use crate::service::{MigrationServices, NamingServices, OperationalServices, Services, SharedDependencies};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::probe::AddressGuard;
@@ -66,14 +66,17 @@ pub(crate) struct ServiceBuildContext<'a> {
 }
 
 /// Builds the services.
-pub(crate) fn services(from: &ServiceBuildContext<'_>, company: ExternalAuthenticator) -> Arc<Services> {
+pub(crate) fn build_services(
+    from: &ServiceBuildContext<'_>,
+    company: ExternalAuthenticator,
+) -> Arc<Services> {
     let ServiceBuildContext {
         settings, observers, ..
     } = from;
-    let shared = shared(from);
+    let shared = build_shared_dependencies(from);
     let access = Arc::new(Access::new(&shared, settings.access.clone(), company));
     let clients = Arc::new(Clients::new(&shared));
-    let registry = registry(from, &shared);
+    let registry = build_registry(from, &shared);
     let schedules = Arc::clone(&observers.schedules);
     let proposals = Arc::new(Proposals::new(&shared, Arc::clone(&access), schedules));
     let releases = Arc::new(Releases::new(
@@ -83,34 +86,34 @@ pub(crate) fn services(from: &ServiceBuildContext<'_>, company: ExternalAuthenti
     ));
     let push = Arc::clone(&observers.config_push);
     let configs = Arc::new(Configs::new(&shared, push, releases, settings.config));
-    let ai = ai_registry(from, &shared, &configs, &registry);
-    let follower = FollowerParts {
-        follow: Arc::new(Follow::new(&shared, Arc::clone(&observers.followed))),
+    let ai = build_ai_registry(from, &shared, &configs, &registry);
+    let follower = SyncDependencies {
+        follow: Arc::new(RegistrySync::new(&shared, Arc::clone(&observers.followed))),
         configs: Arc::clone(&configs),
         namespaces: Namespaces::new(&shared),
         registry: Arc::clone(&registry),
         resources: Arc::clone(&ai.resources),
     };
-    let migration = migration(&shared, &access, follower);
+    let migration = build_migration(&shared, &access, follower);
     Arc::new(Services {
         ai,
         cluster: Arc::new(Cluster::new(
             &shared,
             Arc::clone(&clients),
-            notices(from, &shared, &access),
+            build_notices(from, &shared, &access),
             ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
         migration,
         namespaces: Namespaces::new(&shared),
-        naming: Naming {
-            dns: dns(from, &shared, &access, &registry),
+        naming: NamingServices {
+            dns: build_dns(from, &shared, &access, &registry),
             health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
             proxied: Arc::new(ProxiedClients::new(&shared, &registry)),
-            subscribers: subscribers(from, &shared, &registry),
+            subscribers: build_subscribers(from, &shared, &registry),
             registry,
         },
-        operation: operation(from, &shared),
+        operation: build_operation_service(from, &shared),
         proposals,
         configs,
         clients,
@@ -119,20 +122,23 @@ pub(crate) fn services(from: &ServiceBuildContext<'_>, company: ExternalAuthenti
     })
 }
 
-fn operation(from: &ServiceBuildContext<'_>, shared: &Shared) -> Operation {
+fn build_operation_service(
+    from: &ServiceBuildContext<'_>,
+    shared: &SharedDependencies,
+) -> OperationalServices {
     let settings = &from.settings.operation;
-    let egress = webhooks::Egress {
+    let egress = webhooks::EgressSettings {
         guard: AddressGuard::new(settings.webhook_networks.clone(), vec![1..=u16::MAX]),
         proxy: settings.proxy(),
     };
-    Operation {
+    OperationalServices {
         backups: Arc::new(Backups::new(shared, &from.settings.storage)),
         metrics: Arc::clone(&shared.metrics),
         webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.hooks), egress)),
     }
 }
 
-fn shared(from: &ServiceBuildContext<'_>) -> Shared {
+fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependencies {
     let ServiceBuildContext {
         settings,
         connections,
@@ -154,7 +160,7 @@ fn shared(from: &ServiceBuildContext<'_>) -> Shared {
         Arc::clone(&from.writer),
         settings,
     );
-    Shared {
+    SharedDependencies {
         log,
         state: Arc::clone(reader),
         node: Arc::new(node),
@@ -177,14 +183,18 @@ fn shared(from: &ServiceBuildContext<'_>) -> Shared {
     }
 }
 
-fn notices(from: &ServiceBuildContext<'_>, shared: &Shared, access: &Arc<Access>) -> Notices {
+fn build_notices(
+    from: &ServiceBuildContext<'_>,
+    shared: &SharedDependencies,
+    access: &Arc<Access>,
+) -> Notices {
     Notices::new(
         Arc::clone(access),
         from.connections.transport.clone(),
         from.connections.credentials.token.clone(),
         from.ports.certificates.all(),
         from.settings.carried.clone(),
-        Gauges {
+        CapacityGauges {
             capacity: Arc::clone(&from.ports.capacity),
             discovery: Arc::clone(&from.observers.discovery),
             grpc: Arc::clone(&shared.metrics.grpc),
@@ -192,7 +202,7 @@ fn notices(from: &ServiceBuildContext<'_>, shared: &Shared, access: &Arc<Access>
     )
 }
 
-fn registry(from: &ServiceBuildContext<'_>, shared: &Shared) -> Arc<ServiceRegistry> {
+fn build_registry(from: &ServiceBuildContext<'_>, shared: &SharedDependencies) -> Arc<ServiceRegistry> {
     Arc::new(ServiceRegistry::new(
         shared,
         Arc::clone(&from.observers.discovery),
@@ -201,9 +211,9 @@ fn registry(from: &ServiceBuildContext<'_>, shared: &Shared) -> Arc<ServiceRegis
     ))
 }
 
-fn dns(
+fn build_dns(
     from: &ServiceBuildContext<'_>,
-    shared: &Shared,
+    shared: &SharedDependencies,
     access: &Arc<Access>,
     registry: &Arc<ServiceRegistry>,
 ) -> Option<Dns> {
@@ -219,9 +229,9 @@ fn dns(
     Some(dns)
 }
 
-fn subscribers(
+fn build_subscribers(
     from: &ServiceBuildContext<'_>,
-    shared: &Shared,
+    shared: &SharedDependencies,
     registry: &Arc<ServiceRegistry>,
 ) -> Arc<Subscribers> {
     Arc::new(Subscribers::new(
@@ -233,7 +243,11 @@ fn subscribers(
     ))
 }
 
-fn migration(shared: &Shared, access: &Arc<Access>, follower: FollowerParts) -> Migration {
+fn build_migration(
+    shared: &SharedDependencies,
+    access: &Arc<Access>,
+    follower: SyncDependencies,
+) -> MigrationServices {
     let importer = Arc::new(Importer {
         access: Arc::clone(access),
         configs: Arc::clone(&follower.configs),
@@ -242,17 +256,17 @@ fn migration(shared: &Shared, access: &Arc<Access>, follower: FollowerParts) -> 
         resources: Arc::clone(&follower.resources),
         follow: Arc::clone(&follower.follow),
     });
-    Migration {
+    MigrationServices {
         follow: Arc::clone(&follower.follow),
         follower: Arc::new(follower),
-        imports: Jobs::new(shared, Arc::clone(&importer)),
+        imports: ImportJobs::new(shared, Arc::clone(&importer)),
         importer,
     }
 }
 
-fn ai_registry(
+fn build_ai_registry(
     from: &ServiceBuildContext<'_>,
-    shared: &Shared,
+    shared: &SharedDependencies,
     configs: &Arc<Configs>,
     registry: &Arc<ServiceRegistry>,
 ) -> AiRegistry {
@@ -284,7 +298,7 @@ pub(crate) async fn start(
     capacity::log(&from.ports.capacity);
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.notices.log().await });
-    start_for_clients(services, stopping);
+    start_client_tasks(services, stopping);
     stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let (subscribers, clients) = (
         Arc::clone(&services.naming.subscribers),
@@ -292,7 +306,7 @@ pub(crate) async fn start(
     );
     stopping.spawn_while_running(async move { subscribers.collect_loss_details(&clients).await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
-    stopping.spawn_while_running(async move { logins.with_others(&others).poll_logouts().await });
+    stopping.spawn_while_running(async move { logins.cluster_wide(&others).poll_logouts().await });
     stopping.spawn_while_running(follow::run(Arc::clone(&services.migration.follower)));
     stopping.spawn_while_running(Arc::clone(&services.ai.mcp).reconcile_services());
     start_scheduled_tasks(services, from);
@@ -355,8 +369,8 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
         Arc::clone(reader),
         clock(),
     ));
-    stopping.spawn_while_running(proposals::publish_due(proposals(), clock()));
-    stopping.spawn_while_running(proposals::clear_old(
+    stopping.spawn_while_running(proposals::run_scheduled_publisher(proposals(), clock()));
+    stopping.spawn_while_running(proposals::run_proposal_cleanup(
         proposals(),
         clock(),
         settings.storage.retention_interval,
@@ -370,9 +384,9 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
     }
 }
 
-fn start_for_clients(services: &Services, stopping: &Shutdown) {
+fn start_client_tasks(services: &Services, stopping: &Shutdown) {
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_while_running(async move { clients.log_busiest().await });
+    stopping.spawn_while_running(async move { clients.log_busiest_clients().await });
     let clients = Arc::clone(&services.clients);
     stopping.spawn_while_running(async move { clients.watch_pressure().await });
     let clients = Arc::clone(&services.clients);
@@ -384,7 +398,7 @@ fn start_for_clients(services: &Services, stopping: &Shutdown) {
 fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
     let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
     let lost = Arc::clone(&from.observers.lost);
-    let monitor = webhooks::Monitor {
+    let monitor = webhooks::AlertMonitor {
         webhooks: Arc::clone(hooks),
         access: Arc::clone(&services.access),
         backups: Arc::clone(&services.operation.backups),

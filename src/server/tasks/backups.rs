@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::service::backup::Backups;
 use crate::service::base::wall_clock::WallClock;
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::backup::{Backup, BackupScope, Manifest, PartialBackup};
 use engine::clock;
 use engine::settings::Backups as Plan;
@@ -30,14 +30,14 @@ const CLOCK_TOLERANCE_MS: i64 = 60_000;
 pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
-    if let Err(error) = crate::server::blocking(move || resume(&of_node, &dir)).await {
+    if let Err(error) = crate::server::run_blocking(move || resume_schedule(&of_node, &dir)).await {
         tracing::warn!(%error, "failed to list existing backups");
     }
     let mut last = clock::now();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let age_ms = wall_clock
-            .trusted_ms()
+            .trusted_now_ms()
             .map(|now_ms| now_ms.saturating_sub(backups.results().good_ms));
         if age_ms.is_some_and(|age_ms| age_ms < -CLOCK_TOLERANCE_MS) {
             tracing::warn!(
@@ -49,7 +49,7 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
             continue;
         }
         let started = clock::now();
-        let is_current = backups.is_current().await;
+        let is_current = backups.is_node_up_to_date().await;
         let (made_by, into) = (Arc::clone(&backups), plan.clone());
         let made = tokio::task::spawn_blocking(move || create_backup(&made_by, &into, is_current)).await;
         let made = made.unwrap_or_else(|error| Err(error.to_string()));
@@ -68,7 +68,7 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
 }
 
 /// Continues the schedule from the newest backup of this node. Warns if there are only backups of another cluster.
-fn resume(backups: &Backups, dir: &Path) {
+fn resume_schedule(backups: &Backups, dir: &Path) {
     let (own, foreign) = list(backups, dir);
     match (own.last(), foreign.last()) {
         (Some(newest), _) => backups.record_result(Ok((newest.manifest.made_ms, newest.bytes))),
@@ -137,7 +137,7 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<BackupFileE
 /// An unused path for a new backup. The usual one may be taken after a clock jump, or if another cluster shares the
 /// directory.
 fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
-    let time = date_time(made_ms).replace(['-', ' ', ':'], "");
+    let time = format_date_time(made_ms).replace(['-', ' ', ':'], "");
     let mut path = dir.join(format!("rnacos-node{node}-{time}.backup"));
     let mut number = 1;
     while path.exists() {
@@ -170,11 +170,11 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     let mut unfinished = PartialBackup::create(path.clone()).map_err(|error| error.to_string())?;
     let scope = BackupScope {
         users: true,
-        secrets: backups.with_secrets(),
+        secrets: backups.includes_secrets(),
     };
     let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
-    let kept = unfinished.persist_as(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
+    let kept = unfinished.verify_and_persist(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
     let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
     let (mut older, _) = list(backups, &plan.dir);
     older.retain(|file| file.manifest != manifest);

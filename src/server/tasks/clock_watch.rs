@@ -4,17 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::{NodeId, Space};
+use raft::{DiskSpaceLevel, NodeId};
 
 use crate::service::base::failure_log::FailureLog;
-use crate::service::base::wall_clock::{Verdict, WallClock};
+use crate::service::base::wall_clock::{ClockStatus, WallClock};
 use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval between clock checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the clock must be wrong before leadership is transferred.
-const TRANSFER_AFTER: Duration = Duration::from_secs(15);
+const LEADER_TRANSFER_DELAY: Duration = Duration::from_secs(15);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Monitors the clock until its task is stopped.
@@ -23,13 +23,13 @@ pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
     let (mut severity, mut since) = (0, clock::now());
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let verdict = wall_clock.verdict();
+        let verdict = wall_clock.status();
         if verdict.severity() != severity {
             (severity, since) = (verdict.severity(), clock::now());
-            log(&verdict);
+            log_clock_status(&verdict);
         }
-        if let Verdict::Wrong(majority) = verdict
-            && since.elapsed() >= TRANSFER_AFTER
+        if let ClockStatus::Wrong(majority) = verdict
+            && since.elapsed() >= LEADER_TRANSFER_DELAY
             && let Some(to) = successor(&handle, &majority)
             && failures
                 .check(handle.transfer(Some(to), clock::now() + TRANSFER_TIMEOUT).await)
@@ -48,22 +48,22 @@ fn successor(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
     let status = handle.status();
     let peers = status.raft.peers.iter();
     let fit = peers.filter(|peer| {
-        among.contains(&peer.id) && peer.active && !peer.suspect && peer.space == Space::Ample
+        among.contains(&peer.id) && peer.active && !peer.suspect && peer.space == DiskSpaceLevel::Ample
     });
     fit.max_by_key(|peer| peer.matched).map(|peer| peer.id)
 }
 
-fn log(verdict: &Verdict) {
+fn log_clock_status(verdict: &ClockStatus) {
     match verdict {
-        Verdict::Wrong(_) => tracing::warn!(
+        ClockStatus::Wrong(_) => tracing::warn!(
             "the clock of this node differs from a majority of the cluster by more than 60 s, so this node runs no \
              tasks scheduled by wall-clock time; check its time synchronization (NTP)"
         ),
-        Verdict::Disputed => tracing::warn!(
+        ClockStatus::Disputed => tracing::warn!(
             "the clocks of the members differ by more than 60 s and no majority agrees, so the leader uses its own \
              clock; check the time synchronization (NTP) of all nodes"
         ),
-        Verdict::Confirmed | Verdict::Unconfirmed => {
+        ClockStatus::Confirmed | ClockStatus::Unconfirmed => {
             tracing::info!("the clock of this node no longer differs from any other member")
         }
     }

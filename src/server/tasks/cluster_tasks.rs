@@ -29,7 +29,7 @@ pub(crate) fn start(
         connections.transport.clone(),
         removal,
     ));
-    node.spawn_while_running(readdress::announce(
+    node.spawn_while_running(readdress::announce_address(
         handle.clone(),
         connections.transport.clone(),
         settings.cluster.node_address.clone(),
@@ -41,7 +41,7 @@ pub(crate) fn start(
         Arc::clone(&connections.peers),
     ));
     node.spawn_while_running(log_compaction::compact_periodically(handle.clone()));
-    node.spawn_while_running(feature_level::raise(
+    node.spawn_while_running(feature_level::raise_feature_level(
         handle.clone(),
         Arc::clone(reader),
         Arc::clone(&connections.peers),

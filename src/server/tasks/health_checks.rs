@@ -4,7 +4,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
@@ -18,19 +18,19 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The health checks of persistent instances. They can write results once the Raft core has started.
 #[derive(Clone, Debug)]
-pub(crate) struct Checks {
+pub(crate) struct HealthCheckRunner {
     probes: Arc<Probes>,
     reader: Arc<Reader>,
     log: Arc<OnceLock<Handle>>,
 }
 
-impl Checks {
+impl HealthCheckRunner {
     /// Loads the persistent instances from the state. No checks run yet.
     pub(crate) async fn open(
         settings: &Naming,
         discovery: Arc<Discovery>,
         reader: Arc<Reader>,
-    ) -> anyhow::Result<Checks> {
+    ) -> anyhow::Result<HealthCheckRunner> {
         let log: Arc<OnceLock<Handle>> = Arc::default();
         let way = Arc::clone(&log);
         let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
@@ -55,9 +55,9 @@ impl Checks {
             }),
             report_max: NAMING_BATCH_MAX,
         });
-        let checks = Checks { probes, reader, log };
+        let checks = HealthCheckRunner { probes, reader, log };
         let this = checks.clone();
-        blocking(move || this.reload()).await?;
+        run_blocking(move || this.reload()).await?;
         Ok(checks)
     }
 

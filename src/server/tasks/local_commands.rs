@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use crate::server::start::ports::Ports;
 use crate::service::access::Access;
 use engine::error::Error;
@@ -15,8 +15,8 @@ use engine::settings::Settings;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Executes requests until the server stops.
-pub(crate) async fn serve(access: Arc<Access>, folder: PathBuf) {
-    let arrivals = match DirectoryWatcher::new(&folder) {
+pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
+    let arrivals = match DirectoryWatcher::new(&dir) {
         Ok(arrivals) => arrivals,
         Err(error) => {
             return tracing::error!(%error, "`rnacos user`, `role` and `permission` are unavailable until the next restart");
@@ -24,7 +24,7 @@ pub(crate) async fn serve(access: Arc<Access>, folder: PathBuf) {
     };
     let mut logged = String::new();
     loop {
-        match run_next(&access, &folder).await {
+        match run_next(&access, &dir).await {
             Ok(()) => {
                 logged.clear();
                 arrivals.next().await;
@@ -41,20 +41,20 @@ pub(crate) async fn serve(access: Arc<Access>, folder: PathBuf) {
     }
 }
 
-async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
-    let from = folder.to_path_buf();
-    let found = blocking(move || LocalCommand::read_pending(&from)).await;
+async fn run_next(access: &Access, dir: &Path) -> Result<(), String> {
+    let from = dir.to_path_buf();
+    let found = run_blocking(move || LocalCommand::read_pending(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
     let Some(command) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
-    let answer = match access.run(command.clone()).await {
+    let answer = match access.run_local_command(command.clone()).await {
         Ok(lines) => LocalResponse::Done(lines),
         Err(Error::Invalid(refusal)) => LocalResponse::Refused(refusal),
         Err(error) => return Err(error.to_string()),
     };
-    let to = folder.to_path_buf();
-    let answered = blocking(move || answer.respond_to(&command, &to)).await;
+    let to = dir.to_path_buf();
+    let answered = run_blocking(move || answer.write_response(&command, &to)).await;
     let answered = answered.map_err(|error| error.to_string())?;
     answered.map_err(|error| error.to_string())
 }
@@ -67,7 +67,7 @@ pub(crate) async fn store_address(settings: &Settings, ports: &Ports) {
         ports.http_address,
         ports.grpc_address,
     );
-    let stored = blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
+    let stored = run_blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
     if let Err(error) = stored.and_then(|stored| Ok(stored?)) {
         tracing::warn!(%error, "failed to store the address of this node; commands need --http-port to find it");
     }

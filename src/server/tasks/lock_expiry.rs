@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::service::base::failure_log::FailureLog;
 use crate::service::locks::AppliedLocks;
-use domain::lock::Edit;
-use domain::state::{Command, LOCK_ENDS_MAX};
+use domain::lock::LockEdit;
+use domain::state::{Command, LOCK_EXPIRIES_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 
@@ -25,11 +25,11 @@ pub(crate) async fn expire_leases(handle: Handle, locks: Arc<AppliedLocks>) {
         if !handle.status().leads() {
             continue;
         }
-        let over = locks.expired_steps(LOCK_ENDS_MAX);
+        let over = locks.expired_steps(LOCK_EXPIRIES_MAX);
         if over.is_empty() {
             continue;
         }
-        let command = Command::Lock(Box::new(Edit::End(over)));
+        let command = Command::Lock(Box::new(LockEdit::End(over)));
         failures.check(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
     }
 }

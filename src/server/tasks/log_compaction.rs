@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use raft::Space;
+use raft::DiskSpaceLevel;
 
 use engine::clock;
 use engine::consensus::Handle;
@@ -21,7 +21,7 @@ const LOW_SPACE_COMPACTION_INTERVAL_MS: i64 = 2_000;
 
 /// Whether the interval has passed since `last_ms`, or the clock was set back. If so, sets `last_ms` to the current
 /// time.
-fn has_passed(last_ms: &mut i64, interval_ms: i64) -> bool {
+fn interval_elapsed(last_ms: &mut i64, interval_ms: i64) -> bool {
     let now_ms = clock::wall_ms();
     let has_passed = !(0..interval_ms).contains(&(now_ms - *last_ms));
     if has_passed {
@@ -35,8 +35,8 @@ pub(crate) async fn compact_periodically(handle: Handle) {
     let mut last_ms = clock::wall_ms() - COMPACTION_INTERVAL_MS + FIRST_COMPACTION_DELAY_MS;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let is_low = handle.status().space != Space::Ample;
-        if has_passed(
+        let is_low = handle.status().space != DiskSpaceLevel::Ample;
+        if interval_elapsed(
             &mut last_ms,
             if is_low {
                 LOW_SPACE_COMPACTION_INTERVAL_MS

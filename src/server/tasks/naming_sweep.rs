@@ -32,9 +32,9 @@ const LOOKUP_BATCH_SIZE: usize = 256;
 
 /// Unused items, with the time at which they became unused and the log index of their last change.
 #[derive(Debug)]
-struct Idle<T>(HashMap<T, (u64, Index)>);
+struct IdleTracker<T>(HashMap<T, (u64, Index)>);
 
-impl<T: Clone + Eq + Hash> Idle<T> {
+impl<T: Clone + Eq + Hash> IdleTracker<T> {
     /// Updates the list with the items that are unused now. Returns those that have been unused and unchanged for long
     /// enough.
     fn update(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
@@ -54,7 +54,7 @@ impl<T: Clone + Eq + Hash> Idle<T> {
         due
     }
 
-    fn forget(&mut self) {
+    fn clear(&mut self) {
         self.0.clear();
     }
 }
@@ -66,21 +66,21 @@ pub(crate) async fn sweep(
     discovery: Arc<Discovery>,
     keep_services: bool,
 ) {
-    let mut services = Idle(HashMap::new());
-    let mut instances = Idle(HashMap::new());
+    let mut services = IdleTracker(HashMap::new());
+    let mut instances = IdleTracker(HashMap::new());
     let reading = FailureLog::new("searching for empty services");
     let writing = FailureLog::new("removing empty services");
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         // Before the registry knows all instances, services would wrongly appear to be empty.
         if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
-            services.forget();
-            instances.forget();
+            services.clear();
+            instances.clear();
             continue;
         }
         let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
         let found = reading
-            .check_blocking(move || find(&state, &registry, keep_services))
+            .check_blocking(move || find_sweep_candidates(&state, &registry, keep_services))
             .await;
         let Some(SweepCandidates { empty, arrived, gone }) = found else {
             continue;
@@ -94,7 +94,7 @@ pub(crate) async fn sweep(
 }
 
 type Services = Vec<(ServiceKey, Index)>;
-type GoneInstances = Vec<((ServiceKey, Endpoint), Index)>;
+type RemovedInstanceOverrides = Vec<((ServiceKey, Endpoint), Index)>;
 
 /// The result of a check.
 struct SweepCandidates {
@@ -103,10 +103,14 @@ struct SweepCandidates {
     /// Services that were awaiting their first instance and now have one.
     arrived: Services,
     /// Operator overrides whose instance no longer exists.
-    gone: GoneInstances,
+    gone: RemovedInstanceOverrides,
 }
 
-fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<SweepCandidates, ReadError> {
+fn find_sweep_candidates(
+    reader: &Reader,
+    discovery: &Discovery,
+    keep_services: bool,
+) -> Result<SweepCandidates, ReadError> {
     let (mut empty, mut arrived) = (Vec::new(), Vec::new());
     let services = if keep_services {
         Vec::new()
@@ -141,7 +145,7 @@ fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<S
     Ok(SweepCandidates { empty, arrived, gone })
 }
 
-async fn propose(handle: &Handle, empty: Services, gone: GoneInstances, failures: &FailureLog) {
+async fn propose(handle: &Handle, empty: Services, gone: RemovedInstanceOverrides, failures: &FailureLog) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
         let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);
@@ -171,7 +175,7 @@ mod tests {
 
     #[test]
     fn idle_time_counts_from_latest_change() {
-        let mut idle = Idle(HashMap::new());
+        let mut idle = IdleTracker(HashMap::new());
         let one = |index| vec![("a", Index(index))];
         assert_eq!(idle.update(0, one(1)), []);
         assert_eq!(idle.update(59_999, one(1)), []);
@@ -180,7 +184,7 @@ mod tests {
         assert_eq!(idle.update(120_000, vec![]), [], "of use again");
         assert_eq!(idle.update(130_000, one(2)), []);
         assert_eq!(idle.update(190_000, one(2)), one(2));
-        idle.forget();
+        idle.clear();
         assert_eq!(idle.update(200_000, one(2)), []);
     }
 }

@@ -6,24 +6,24 @@
 use std::path::Path;
 
 /// Size from which the warning is logged.
-pub(crate) const WARN_FROM_BYTES: u64 = 1 << 30;
+pub(crate) const WARNING_THRESHOLD_BYTES: u64 = 1 << 30;
 
 /// Maximum number of files counted, so that startup is not delayed. A larger directory always causes the warning.
 const FILES_MAX: usize = 100_000;
 
 /// Total size of the files in `aside/` of this data directory. 0 if it does not exist or cannot be read.
-pub(crate) fn bytes(data_dir: &Path) -> u64 {
-    let mut folders = vec![data_dir.join("aside")];
+pub(crate) fn quarantine_size_bytes(data_dir: &Path) -> u64 {
+    let mut dirs = vec![data_dir.join("aside")];
     let (mut bytes, mut files) = (0u64, 0);
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+    while let Some(dir) = dirs.pop() {
+        for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
             files += 1;
             if files > FILES_MAX {
-                return bytes.max(WARN_FROM_BYTES);
+                return bytes.max(WARNING_THRESHOLD_BYTES);
             }
             // For a symbolic link, this is the size of the link itself, since its target does not belong to the server.
             match entry.metadata() {
-                Ok(metadata) if metadata.is_dir() => folders.push(entry.path()),
+                Ok(metadata) if metadata.is_dir() => dirs.push(entry.path()),
                 Ok(metadata) => bytes = bytes.saturating_add(metadata.len()),
                 Err(_gone) => {}
             }
@@ -48,13 +48,13 @@ mod tests {
     #[test]
     fn size_counts_nested_quarantined_files_only() {
         let dir = tempfile::tempdir().expect("a folder");
-        assert_eq!(bytes(dir.path()), 0);
+        assert_eq!(quarantine_size_bytes(dir.path()), 0);
         let deep = dir.path().join("aside/000001-wal/journals");
         std::fs::create_dir_all(&deep).expect("folders");
         std::fs::write(deep.join("1"), [0; 300]).expect("a file");
         std::fs::write(dir.path().join("aside/000002-cut"), [0; 40]).expect("a file");
         std::fs::write(dir.path().join("FORMAT"), [0; 7]).expect("a file");
-        assert_eq!(bytes(dir.path()), 340);
+        assert_eq!(quarantine_size_bytes(dir.path()), 340);
         assert!(warning_message(5 << 20).starts_with("aside/ in the data directory contains 5 MiB"));
     }
 }

@@ -8,12 +8,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::{Configuration, NodeId, Space};
+use raft::{Configuration, DiskSpaceLevel, NodeId};
 
 use super::retention;
-use crate::server::blocking;
+use crate::server::run_blocking;
 use crate::service::cluster::Cluster;
-use crate::service::cluster::members::{MemberSpace, MemberState};
+use crate::service::cluster::members::{MemberDiskStatus, MemberState};
 use domain::state::Reader;
 use engine::consensus::Handle;
 
@@ -38,11 +38,12 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
                 .raft
                 .peers
                 .iter()
-                .all(|peer| peer.id != id || peer.space == Space::Ample)
+                .all(|peer| peer.id != id || peer.space == DiskSpaceLevel::Ample)
         };
-        let is_low = status.space == Space::Low || !status.raft.configuration.has_quorum(has_room);
-        let can_act =
-            status.leads() && status.space != Space::Critical && !reader.verifier().is_state_damaged();
+        let is_low = status.space == DiskSpaceLevel::Low || !status.raft.configuration.has_quorum(has_room);
+        let can_act = status.leads()
+            && status.space != DiskSpaceLevel::Critical
+            && !reader.verifier().is_state_damaged();
         looks = if is_low && can_act { looks + 1 } else { 0 };
         if looks <= CONSECUTIVE_CHECKS_MIN {
             continue;
@@ -57,7 +58,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
         let Some(bytes) = excess.filter(|bytes| *bytes > 0) else {
             continue;
         };
-        match remove(&handle, &reader, bytes).await {
+        match remove_oldest_history(&handle, &reader, bytes).await {
             Ok(0) => {
                 tokio::time::sleep(SMALL_HISTORY_RETRY_DELAY).await;
                 continue;
@@ -72,9 +73,9 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
     }
 }
 
-async fn remove(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Result<u64> {
+async fn remove_oldest_history(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Result<u64> {
     let reader = Arc::clone(reader);
-    match blocking(move || reader.oldest_history(bytes)).await?? {
+    match run_blocking(move || reader.oldest_history(bytes)).await?? {
         Some(oldest) => retention::remove_history(handle, oldest.before_ms, oldest.rows, None).await,
         None => Ok(0),
     }
@@ -90,14 +91,14 @@ fn excess_bytes(
 ) -> Option<u64> {
     let of_member = |id: NodeId| {
         let member = members.iter().find(|member| member.id == id.0)?;
-        let folder = member
+        let dir = member
             .folder
             .as_ref()
-            .filter(|folder| folder.excess_index >= known_index);
+            .filter(|dir| dir.excess_index >= known_index);
         match member.space {
-            MemberSpace::Ample => Some(0),
-            MemberSpace::Low => folder.map(|folder| folder.excess_bytes),
-            MemberSpace::Critical | MemberSpace::Unknown => None,
+            MemberDiskStatus::Ample => Some(0),
+            MemberDiskStatus::Low => dir.map(|dir| dir.excess_bytes),
+            MemberDiskStatus::Critical | MemberDiskStatus::Unknown => None,
         }
     };
     let own = of_member(leader)?;
@@ -111,7 +112,7 @@ fn excess_bytes(
 mod tests {
     use super::*;
     use crate::service::cluster::members::DataDirState;
-    use MemberSpace::{Ample, Critical, Low, Unknown};
+    use MemberDiskStatus::{Ample, Critical, Low, Unknown};
 
     #[test]
     fn removed_size_covers_leader_and_cheapest_majority() {
@@ -119,9 +120,9 @@ mod tests {
             voters: [1, 2, 3].map(NodeId).into(),
             ..Configuration::default()
         };
-        let excess = |states: [(MemberSpace, u64, u64); 3]| {
-            let member =
-                |(id, (space, excess_bytes, excess_index)): (u64, (MemberSpace, u64, u64))| MemberState {
+        let excess = |states: [(MemberDiskStatus, u64, u64); 3]| {
+            let member = |(id, (space, excess_bytes, excess_index)): (u64, (MemberDiskStatus, u64, u64))| {
+                MemberState {
                     id,
                     space,
                     folder: Some(DataDirState {
@@ -130,7 +131,8 @@ mod tests {
                         ..DataDirState::default()
                     }),
                     ..MemberState::default()
-                };
+                }
+            };
             let members: Vec<MemberState> = (1..).zip(states).map(member).collect();
             excess_bytes(&members, NodeId(1), &voters, 10)
         };

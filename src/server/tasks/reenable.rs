@@ -25,7 +25,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
     let writing = FailureLog::new("bringing instances back online");
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let Some(now_ms) = wall_clock.trusted_ms().filter(|_| handle.status().leads()) else {
+        let Some(now_ms) = wall_clock.trusted_now_ms().filter(|_| handle.status().leads()) else {
             continue;
         };
         let state = Arc::clone(&reader);
@@ -58,7 +58,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
                 let proposed = handle.propose_by(Some(author), command, deadline).await;
                 if writing.check(proposed).is_some() {
                     tracing::info!(
-                        service = service.grouped(),
+                        service = service.grouped_name(),
                         count = part.len(),
                         "brought instances back online because their offline period expired"
                     );

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::server::blocking;
+use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::seeded::{self, Bug};
@@ -30,7 +30,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
-const APPLIED_FILE: &str = "retention";
+const APPLIED_RETENTION_FILE: &str = "retention";
 
 /// The retention task of a node.
 pub(crate) struct Retention {
@@ -55,7 +55,7 @@ impl Retention {
             clock,
             interval: settings.storage.retention_interval,
             audit_days: settings.access.audit_days,
-            applied_file: settings.storage.dir.join(APPLIED_FILE),
+            applied_file: settings.storage.dir.join(APPLIED_RETENTION_FILE),
         }
     }
 
@@ -68,7 +68,7 @@ impl Retention {
             let may_trim = self.handle.status().leads() && !self.reader.verifier().is_state_damaged();
             if may_trim
                 && !is_setting_applied
-                && let Some(now_ms) = self.clock.trusted_ms()
+                && let Some(now_ms) = self.clock.trusted_now_ms()
             {
                 is_setting_applied = failures.check(self.apply_setting(now_ms).await).is_some();
             }
@@ -77,7 +77,7 @@ impl Retention {
                 continue;
             }
             last = clock::now();
-            if may_trim && let Some(now_ms) = self.clock.stable_ms(self.interval) {
+            if may_trim && let Some(now_ms) = self.clock.stable_now_ms(self.interval) {
                 failures.check(self.trim_history(now_ms).await);
                 failures.check(self.trim_audit(now_ms, 1).await);
             }
@@ -87,28 +87,30 @@ impl Retention {
     /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the days that it no longer covers.
     async fn apply_setting(&self, now_ms: i64) -> anyhow::Result<()> {
         let (file, days) = (self.applied_file.clone(), self.audit_days);
-        let before = blocking(move || read_days(&file)).await??;
+        let before = run_blocking(move || read_days(&file)).await??;
         if days < before {
             self.trim_audit(now_ms, before - days).await?;
         }
         if days != before {
             let file = self.applied_file.clone();
-            blocking(move || storage::write_file_atomically(&file, format!("{days}\n").as_bytes())).await??;
+            run_blocking(move || storage::write_file_atomically(&file, format!("{days}\n").as_bytes()))
+                .await??;
         }
         Ok(())
     }
 
     async fn trim_history(&self, now_ms: i64) -> anyhow::Result<()> {
         let (expired_ms, reader) = (now_ms - HISTORY_RETENTION_MS, Arc::clone(&self.reader));
-        let oldest_end_ms = blocking(move || reader.oldest_history_day_end_ms()).await??;
+        let oldest_end_ms = run_blocking(move || reader.oldest_history_day_end_ms()).await??;
         let Some(before_ms) = oldest_end_ms.filter(|end_ms| *end_ms <= expired_ms) else {
             return Ok(());
         };
         let reader = Arc::clone(&self.reader);
-        let retained = match reader.has(Feature::OrderedRetention) && !seeded::has(Bug::ClockTrusted) {
-            true => blocking(move || reader.first_retained_row(expired_ms)).await??,
-            false => None,
-        };
+        let retained =
+            match reader.has_feature(Feature::OrderedRetention) && !seeded::is_enabled(Bug::ClockTrusted) {
+                true => run_blocking(move || reader.first_retained_row(expired_ms)).await??,
+                false => None,
+            };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
         if rows > 0 {
             tracing::info!(rows, "removed expired config history entries");
@@ -122,12 +124,12 @@ impl Retention {
             now_ms - i64::from(self.audit_days) * DAY_MS,
             Arc::clone(&self.reader),
         );
-        let oldest_ms = blocking(move || reader.oldest_audit_ms()).await??;
+        let oldest_ms = run_blocking(move || reader.oldest_audit_ms()).await??;
         let Some(oldest_ms) = oldest_ms.filter(|oldest_ms| *oldest_ms < expired_ms) else {
             return Ok(());
         };
         let before_ms = expired_ms.min(oldest_ms.saturating_add(i64::from(days_max) * DAY_MS));
-        let rows = remove(&self.handle, u64::MAX, |rows_max| Command::TrimAudit {
+        let rows = remove_in_batches(&self.handle, u64::MAX, |rows_max| Command::TrimAudit {
             before_ms,
             rows_max,
         })
@@ -152,7 +154,7 @@ pub(crate) async fn remove_history(
     rows_max: u64,
     retained: Option<RetainedRow>,
 ) -> anyhow::Result<u64> {
-    remove(handle, rows_max, |rows_max| Command::TrimHistory {
+    remove_in_batches(handle, rows_max, |rows_max| Command::TrimHistory {
         before_ms,
         rows_max,
         retained,
@@ -161,7 +163,11 @@ pub(crate) async fn remove_history(
 }
 
 /// Removes at most `rows_max` rows. `portion` builds the command for one batch. Returns the number removed.
-async fn remove(handle: &Handle, rows_max: u64, portion: impl Fn(u32) -> Command) -> anyhow::Result<u64> {
+async fn remove_in_batches(
+    handle: &Handle,
+    rows_max: u64,
+    portion: impl Fn(u32) -> Command,
+) -> anyhow::Result<u64> {
     let mut removed = 0;
     loop {
         let left = u32::try_from(rows_max - removed).unwrap_or(u32::MAX);

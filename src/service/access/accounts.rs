@@ -6,10 +6,11 @@ use std::sync::Arc;
 use super::Identity;
 use crate::service::base::caller::Caller;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::outcome::unexpected;
-use crate::service::base::shared::Shared;
+use crate::service::base::outcome::unexpected_outcome_error;
+use crate::service::base::shared::SharedDependencies;
 use domain::access::{
-    ADMINISTRATOR, Account, Actions, Directory, DirectoryError, Edit, NAME_BYTES_MAX, PasswordHash,
+    ADMINISTRATOR_ROLE, Account, Actions, Directory, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
+    PasswordHash,
 };
 use domain::model::{Page, PageRequest};
 use domain::state::{Command, Feature, Outcome, Reader};
@@ -78,7 +79,7 @@ impl<'a> RolePermission<'a> {
 }
 
 impl Accounts {
-    pub(super) fn new(shared: &Shared, settings: &settings::Access) -> Accounts {
+    pub(super) fn new(shared: &SharedDependencies, settings: &settings::Access) -> Accounts {
         Accounts {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -101,11 +102,12 @@ impl Accounts {
             Some(password) => password.to_owned(),
             None => domain::model::Md5::of(&rand::random::<[u8; 32]>()).to_string(),
         };
-        let edit = Edit::Begin {
+        let edit = DirectoryEdit::Begin {
             user: DEFAULT_ADMIN_NAME.into(),
-            password: self.new_hash(&password).await?,
+            password: self.hash_new_password(&password).await?,
         };
-        self.edit(edit, &Caller::at(Identity::Nobody, from)).await?;
+        self.apply_edit(edit, &Caller::without_permission_check(Identity::Nobody, from))
+            .await?;
         Ok((DEFAULT_ADMIN_NAME, password))
     }
 
@@ -115,13 +117,13 @@ impl Accounts {
     /// The name is taken or invalid, or the password is invalid; otherwise as for any write.
     pub async fn create_user(&self, user: &str, password: &str, caller: &Caller) -> Result<()> {
         self.check_new_user(user)?;
-        let password = self.new_hash(password).await?;
+        let password = self.hash_new_password(password).await?;
         self.add_user(user, password, caller).await
     }
 
     fn check_new_user(&self, user: &str) -> Result<()> {
         check_name("username", user)?;
-        if self.state.access().user(user).is_some() {
+        if self.state.access_directory().user(user).is_some() {
             return Err(Error::Invalid(format!("user '{user}' already exist!")));
         }
         Ok(())
@@ -130,8 +132,8 @@ impl Accounts {
     /// As [`Accounts::create_user`], with a password that is already hashed.
     pub(super) async fn add_user(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
         self.check_new_user(user)?;
-        self.edit(
-            Edit::CreateUser {
+        self.apply_edit(
+            DirectoryEdit::CreateUser {
                 user: user.into(),
                 password,
             },
@@ -151,7 +153,7 @@ impl Accounts {
         keep_tokens: bool,
         caller: &Caller,
     ) -> Result<()> {
-        let directory = self.state.access();
+        let directory = self.state.access_directory();
         let known = directory.user(user);
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
         let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
@@ -160,13 +162,13 @@ impl Accounts {
             let why = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
             return Err(Error::Invalid(why.to_owned()));
         }
-        let password = self.new_hash(password).await?;
-        let edit = Edit::SetPassword {
+        let password = self.hash_new_password(password).await?;
+        let edit = DirectoryEdit::SetPassword {
             user: user.into(),
             password,
             keep_tokens,
         };
-        self.edit(edit, caller).await
+        self.apply_edit(edit, caller).await
     }
 
     /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
@@ -174,14 +176,15 @@ impl Accounts {
     /// # Errors
     /// The user is an administrator; otherwise as for any write.
     pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
-        let directory = self.state.access();
-        if directory.has_binding(user, ADMINISTRATOR) {
+        let directory = self.state.access_directory();
+        if directory.has_binding(user, ADMINISTRATOR_ROLE) {
             return Err(Error::Invalid(format!("cannot delete admin: {user}")));
         }
         if directory.user(user).is_none() {
             return Ok(());
         }
-        self.edit(Edit::DeleteUser(user.into()), caller).await
+        self.apply_edit(DirectoryEdit::DeleteUser(user.into()), caller)
+            .await
     }
 
     /// Assigns a role to a user.
@@ -189,14 +192,14 @@ impl Accounts {
     /// # Errors
     /// The user does not exist or already has the role, or the role is the administrator role; otherwise as for any
     /// write.
-    pub async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+    pub async fn bind_role(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         check_name("role", role)?;
-        if role == ADMINISTRATOR {
+        if role == ADMINISTRATOR_ROLE {
             return Err(Error::Invalid(format!(
-                "role '{ADMINISTRATOR}' is not permitted to create!"
+                "role '{ADMINISTRATOR_ROLE}' is not permitted to create!"
             )));
         }
-        self.bind_unchecked(role, user, caller).await
+        self.bind_role_unchecked(role, user, caller).await
     }
 
     /// Grants the administrator role to a user, which the Nacos routes do not allow. While approval rules exist, the
@@ -205,15 +208,15 @@ impl Accounts {
     /// # Errors
     /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
-        self.log.require(
+        self.log.require_feature(
             Feature::LocalAdministrators,
             "creating another administrator needs",
         )?;
-        self.bind_unchecked(ADMINISTRATOR, user, caller).await
+        self.bind_role_unchecked(ADMINISTRATOR_ROLE, user, caller).await
     }
 
-    async fn bind_unchecked(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
-        let directory = self.state.access();
+    async fn bind_role_unchecked(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+        let directory = self.state.access_directory();
         if directory.user(user).is_none() {
             return Err(Error::Invalid(format!("user '{user}' not found!")));
         }
@@ -222,8 +225,8 @@ impl Accounts {
                 "user '{user}' already bound to the role '{role}'!"
             )));
         }
-        self.edit(
-            Edit::Bind {
+        self.apply_edit(
+            DirectoryEdit::Bind {
                 role: role.into(),
                 user: user.into(),
             },
@@ -236,15 +239,15 @@ impl Accounts {
     ///
     /// # Errors
     /// The user is the last administrator; otherwise as for any write.
-    pub async fn unbind(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
+    pub async fn unbind_role(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
         let edit = match user.filter(|user| !user.is_empty()) {
-            Some(user) => Edit::Unbind {
+            Some(user) => DirectoryEdit::Unbind {
                 role: role.into(),
                 user: user.into(),
             },
-            None => Edit::DeleteRole(role.into()),
+            None => DirectoryEdit::DeleteRole(role.into()),
         };
-        self.edit(edit, caller).await
+        self.apply_edit(edit, caller).await
     }
 
     /// Adds or removes a permission.
@@ -265,7 +268,12 @@ impl Accounts {
         check_name("resource", resource)?;
         let actions = Actions::parse(actions)
             .ok_or_else(|| Error::Invalid(format!("invalid action '{actions}': expected r, w or rw")))?;
-        let is_mapped = there && !self.state.access().bindings().any(|(one, _)| one == role);
+        let is_mapped = there
+            && !self
+                .state
+                .access_directory()
+                .bindings()
+                .any(|(one, _)| one == role);
         if is_mapped {
             if !self.company.names_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
@@ -274,26 +282,26 @@ impl Accounts {
         }
         let (role, resource) = (role.into(), resource.into());
         let edit = match there {
-            true => Edit::Grant {
+            true => DirectoryEdit::Grant {
                 role,
                 resource,
                 actions,
                 is_mapped,
             },
-            false => Edit::Revoke {
+            false => DirectoryEdit::Revoke {
                 role,
                 resource,
                 actions,
             },
         };
-        self.edit(edit, caller).await
+        self.apply_edit(edit, caller).await
     }
 
     /// A page of user names.
     pub fn users(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<String> {
-        let directory = self.state.access();
+        let directory = self.state.access_directory();
         let users = directory.users().map(|(name, _)| name);
-        page_of(
+        paginate(
             page,
             users
                 .filter(|name| wanted.matches(wanted.user, name))
@@ -303,12 +311,12 @@ impl Accounts {
 
     /// A page of bindings, each a role and a user.
     pub fn bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
-        let directory = self.state.access();
+        let directory = self.state.access_directory();
         let is_wanted = |(role, user): &(&str, &str)| {
             wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
         };
         let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
-        page_of(page, directory.bindings().filter(is_wanted).map(owned))
+        paginate(page, directory.bindings().filter(is_wanted).map(owned))
     }
 
     /// A page of permissions, each with role, resource and actions.
@@ -317,11 +325,11 @@ impl Accounts {
         wanted: &AccessFilter<'_>,
         page: PageRequest,
     ) -> Page<(String, String, Actions)> {
-        let directory: Arc<Directory> = self.state.access();
+        let directory: Arc<Directory> = self.state.access_directory();
         let all = directory
             .permissions()
             .filter(|(role, ..)| wanted.matches(wanted.role, role));
-        page_of(
+        paginate(
             page,
             all.map(|(role, resource, actions)| (role.to_owned(), resource.to_owned(), actions)),
         )
@@ -329,7 +337,7 @@ impl Accounts {
 
     /// True if a role has exactly this permission.
     pub fn has_permission(&self, role: &str, resource: &str, actions: &str) -> bool {
-        let directory = self.state.access();
+        let directory = self.state.access_directory();
         let wanted = (role, resource);
         directory
             .permissions()
@@ -341,43 +349,45 @@ impl Accounts {
     /// # Errors
     /// As for any write.
     pub async fn require_logins(&self, required: bool, caller: &Caller) -> Result<()> {
-        self.edit(Edit::RequireLogins(required), caller).await
+        self.apply_edit(DirectoryEdit::RequireLogins(required), caller)
+            .await
     }
 
-    async fn new_hash(&self, password: &str) -> Result<PasswordHash> {
+    async fn hash_new_password(&self, password: &str) -> Result<PasswordHash> {
         if self.strong_passwords {
-            PasswordHash::check_new(password).map_err(|error| Error::Invalid(error.to_string()))?;
+            PasswordHash::check_password_strength(password)
+                .map_err(|error| Error::Invalid(error.to_string()))?;
         }
         let password = password.to_owned();
-        let hash = tokio::task::spawn_blocking(move || PasswordHash::of(&password)).await;
+        let hash = tokio::task::spawn_blocking(move || PasswordHash::from_password(&password)).await;
         let hash = hash.map_err(|error| Error::Internal(error.to_string()))?;
         hash.map_err(|error| Error::Invalid(error.to_string()))
     }
 
-    pub(in crate::service) async fn edit(&self, edit: Edit, caller: &Caller) -> Result<()> {
-        match self.propose(edit, caller).await? {
+    pub(in crate::service) async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {
+        match self.propose_edit(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
             Outcome::AccessRefused(DirectoryError::Begun) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
             }
             Outcome::AccessRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
-    pub(super) async fn propose(&self, edit: Edit, caller: &Caller) -> Result<Outcome> {
-        self.log.require(Feature::AccessControl, "users need")?;
+    pub(super) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
+        self.log.require_feature(Feature::AccessControl, "users need")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
     /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
     /// login does not wait for this write.
     pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
-        if !self.state.has(Feature::AccountStatus) {
+        if !self.state.has_feature(Feature::AccountStatus) {
             return;
         }
         let (log, account) = (self.log.clone(), account.clone());
-        let command = Command::Access(Box::new(Edit::CompanyAnswer { account, login_ms }));
+        let command = Command::Access(Box::new(DirectoryEdit::CompanyAnswer { account, login_ms }));
         self.stopping.spawn_while_running(async move {
             let deadline = clock::now() + log.write_timeout();
             if let Err(error) = log.consensus().propose(command, deadline).await {
@@ -387,7 +397,7 @@ impl Accounts {
     }
 
     pub(super) fn require_external_accounts_level(&self) -> Result<()> {
-        self.log.require(
+        self.log.require_feature(
             Feature::ExternalAccounts,
             "external accounts and user locking need",
         )
@@ -404,7 +414,7 @@ pub(in crate::service) fn check_name(what: &'static str, name: &str) -> Result<(
     Ok(())
 }
 
-fn page_of<T>(page: PageRequest, all: impl Iterator<Item = T>) -> Page<T> {
+fn paginate<T>(page: PageRequest, all: impl Iterator<Item = T>) -> Page<T> {
     let (mut total, mut items) = (0, Vec::new());
     for one in all {
         if total >= page.offset() && items.len() < page.size {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::accounts::{Accounts, check_name};
-use super::{Access, Denied, Identity};
+use super::{Access, AccessDenied, Identity};
 use crate::service::base::caller::Caller;
-use domain::access::{ApiToken, Edit, TokenError, TokenHash, new_token};
-use domain::model::date_time;
+use domain::access::{ApiToken, DirectoryEdit, TokenError, TokenHash, new_token};
+use domain::model::format_date_time;
 use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
 
@@ -50,9 +50,9 @@ impl ListedApiToken {
 
 impl Access {
     /// The identity of a client that has sent a token with this hash.
-    pub(super) fn api_token(&self, hash: &TokenHash) -> std::result::Result<Identity, Denied> {
+    pub(super) fn api_token_identity(&self, hash: &TokenHash) -> std::result::Result<Identity, AccessDenied> {
         let directory = self.directory();
-        let (name, token) = directory.token_by_hash(hash).ok_or(Denied::NoUser)?;
+        let (name, token) = directory.token_by_hash(hash).ok_or(AccessDenied::NoUser)?;
         if token.expires_ms <= clock::wall_ms() {
             return Err(TokenError::Expired.into());
         }
@@ -79,8 +79,8 @@ impl Accounts {
             )));
         }
         let text = new_token();
-        let hash =
-            TokenHash::of(&text).ok_or_else(|| Error::Internal("failed to hash the new token".to_owned()))?;
+        let hash = TokenHash::from_token(&text)
+            .ok_or_else(|| Error::Internal("failed to hash the new token".to_owned()))?;
         let now_ms = clock::wall_ms();
         let token = ApiToken {
             hash,
@@ -89,11 +89,11 @@ impl Accounts {
             created_ms: now_ms,
             creator: caller.user().into(),
         };
-        let edit = Edit::CreateToken {
+        let edit = DirectoryEdit::CreateToken {
             name: name.into(),
             token,
         };
-        self.edit(edit, caller).await?;
+        self.apply_edit(edit, caller).await?;
         Ok(text)
     }
 
@@ -102,22 +102,23 @@ impl Accounts {
     /// # Errors
     /// There is no token with this name; otherwise as for any write.
     pub async fn revoke_api_token(&self, name: &str, caller: &Caller) -> Result<()> {
-        if self.state.access().token(name).is_none() {
+        if self.state.access_directory().token(name).is_none() {
             return Err(Error::Invalid(format!("token {name} not found")));
         }
-        self.edit(Edit::RevokeToken(name.into()), caller).await
+        self.apply_edit(DirectoryEdit::RevokeToken(name.into()), caller)
+            .await
     }
 
     /// All tokens, sorted by name.
     pub fn api_tokens(&self) -> Vec<ListedApiToken> {
-        let (directory, now_ms) = (self.state.access(), clock::wall_ms());
+        let (directory, now_ms) = (self.state.access_directory(), clock::wall_ms());
         let listed = |(name, token): (&str, &ApiToken)| ListedApiToken {
             name: name.to_owned(),
             role: token.role.to_string(),
             creator: token.creator.to_string(),
             created_ms: token.created_ms,
             expires_ms: token.expires_ms,
-            expires: date_time(token.expires_ms),
+            expires: format_date_time(token.expires_ms),
             is_expired: token.expires_ms <= now_ms,
         };
         directory.tokens().map(listed).collect()

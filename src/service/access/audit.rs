@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 
 use super::Access;
-use crate::service::base::outcome::unreadable;
-use crate::service::search::SearchText;
-use domain::model::date_time;
+use crate::service::base::outcome::table_read_error;
+use crate::service::search::SearchPattern;
+use domain::model::format_date_time;
 use domain::state::Record;
 use engine::error::Result;
 
@@ -21,9 +21,9 @@ pub struct AuditFilter {
     /// Exact user name: names that differ in case are different users.
     pub user: String,
     /// Substring of the action.
-    pub action: SearchText,
+    pub action: SearchPattern,
     /// Substring of the target.
-    pub target: SearchText,
+    pub target: SearchPattern,
     /// Start of the time range (inclusive), as Unix time in milliseconds.
     pub from_ms: Option<i64>,
     /// End of the time range (exclusive), as Unix time in milliseconds.
@@ -92,20 +92,25 @@ impl Access {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn audit(&self, wanted: &AuditFilter, below: Option<u64>, size: usize) -> Result<AuditPage> {
+    pub fn search_audit_log(
+        &self,
+        wanted: &AuditFilter,
+        below: Option<u64>,
+        size: usize,
+    ) -> Result<AuditPage> {
         let (mut page, mut looked_at) = (AuditPage::default(), 0);
-        let read = self.state.audit(below, |number, record| {
+        let read = self.state.for_each_audit_row(below, |number, record| {
             if page.items.len() == size || looked_at == SCANNED_ROWS_MAX {
                 page.next = Some(number + 1);
                 return ControlFlow::Break(());
             }
             looked_at += 1;
             if wanted.matches(&record.user, &record.action, &record.target, record.at_ms) {
-                page.items.push(row(number, record));
+                page.items.push(to_audit_log_row(number, record));
             }
             ControlFlow::Continue(())
         });
-        read.map_err(unreadable)?;
+        read.map_err(table_read_error)?;
         Ok(page)
     }
 
@@ -115,9 +120,9 @@ impl Access {
     /// The tables cannot be read, or `out` fails.
     pub fn export_audit(&self, wanted: &AuditFilter, out: &mut impl Write) -> io::Result<()> {
         let mut written = Ok(());
-        let read = self.state.audit(None, |number, record| {
+        let read = self.state.for_each_audit_row(None, |number, record| {
             if wanted.matches(&record.user, &record.action, &record.target, record.at_ms) {
-                written = serde_json::to_writer(&mut *out, &row(number, record))
+                written = serde_json::to_writer(&mut *out, &to_audit_log_row(number, record))
                     .map_err(io::Error::from)
                     .and_then(|()| out.write_all(b"\n"));
             }
@@ -131,11 +136,11 @@ impl Access {
 }
 
 /// Converts a stored record into a row for display.
-pub(in crate::service) fn row(number: u64, record: Record) -> AuditLogRow {
+pub(in crate::service) fn to_audit_log_row(number: u64, record: Record) -> AuditLogRow {
     AuditLogRow {
         number,
         at_ms: record.at_ms,
-        at: date_time(record.at_ms),
+        at: format_date_time(record.at_ms),
         user: record.user,
         address: record.address,
         action: record.action,

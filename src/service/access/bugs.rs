@@ -1,13 +1,13 @@
 //! Deliberate bug in authentication, like those in `service/base/bugs.rs`.
 
 use super::connection_credentials::ConnectionCredentials;
-use domain::seeded::{Bug, has};
+use domain::seeded::{Bug, is_enabled};
 
 /// Clears the credentials of a connection after a request that neither requires nor carries any
 /// ([`Bug::LoginForgotten`]).
 #[inline]
-pub fn request_without_login(logins: &ConnectionCredentials) {
-    if has(Bug::LoginForgotten) {
+pub fn inject_credential_loss(logins: &ConnectionCredentials) {
+    if is_enabled(Bug::LoginForgotten) {
         logins.clear();
     }
 }

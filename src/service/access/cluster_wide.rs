@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::Access;
-use super::logins::{self, Login};
-use super::observed::{ObservedRequests, latest_first};
+use super::logins::{self, LoginRecord};
+use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 
 /// Interval at which a node polls its peers for logouts, which it may have missed during a restart or partition.
@@ -20,14 +20,14 @@ const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct ClusterObservedRequests {
+pub struct ClusterUnauthorizedRequests {
     /// Whether unauthorized requests are being recorded. False if there is no administrator yet or the settings do not
     /// require recording.
     pub observing: bool,
     /// IDs of members that did not respond.
     pub silent: Vec<u64>,
     /// Requests, newest first, limited to the number that a page can show.
-    pub requests: Vec<ObservedRequests>,
+    pub requests: Vec<UnauthorizedRequestSummary>,
 }
 
 /// Logins on all nodes since each node started.
@@ -38,7 +38,7 @@ pub struct ClusterLogins {
     /// IDs of members that did not respond.
     pub silent: Vec<u64>,
     /// Logins, newest first, limited to the number that a page can show.
-    pub logins: Vec<Login>,
+    pub logins: Vec<LoginRecord>,
 }
 
 /// Access control operations that query the other nodes.
@@ -50,18 +50,18 @@ pub struct ClusterAccess<'a> {
 
 impl Access {
     /// Returns a handle for access control operations that also query the other nodes through `others`.
-    pub fn with_others<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
+    pub fn cluster_wide<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
         ClusterAccess { access: self, others }
     }
 }
 
 impl ClusterAccess<'_> {
     /// Requests on all nodes that would be rejected if logins were required.
-    pub async fn cluster_observed_requests(&self) -> ClusterObservedRequests {
+    pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
         let (mut requests, mut silent) = (self.access.observed.rows(), Vec::new());
         for (member, seen) in self
             .others
-            .query::<Vec<ObservedRequests>>(&PeerQuery::Observed {})
+            .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})
             .await
         {
             match seen {
@@ -69,15 +69,15 @@ impl ClusterAccess<'_> {
                 None => silent.push(member.id.0),
             }
         }
-        latest_first(&mut requests);
+        sort_newest_and_truncate(&mut requests);
         let directory = self.access.directory();
         for request in &mut requests {
-            if let Some(source) = directory.source_of(&request.user) {
+            if let Some(source) = directory.login_source(&request.user) {
                 request.source = source.to_string();
             }
         }
-        ClusterObservedRequests {
-            observing: self.access.is_observing(),
+        ClusterUnauthorizedRequests {
+            observing: self.access.is_recording_unauthorized_requests(),
             silent,
             requests,
         }
@@ -85,7 +85,7 @@ impl ClusterAccess<'_> {
 
     /// Logs out a console session. No reachable node renews its tokens afterwards.
     pub async fn log_out(&self, token: &str) {
-        let Some(login) = self.access.console_login(token) else {
+        let Some(login) = self.access.console_session(token) else {
             return;
         };
         self.access.record_logouts(&[login]);
@@ -121,16 +121,17 @@ impl ClusterAccess<'_> {
     /// Successful and failed logins on all nodes.
     pub async fn cluster_logins(&self) -> ClusterLogins {
         let here = self.others.own_id();
-        let of_node = |node: u64, rows: Vec<Login>| rows.into_iter().map(move |row| Login { node, ..row });
+        let of_node =
+            |node: u64, rows: Vec<LoginRecord>| rows.into_iter().map(move |row| LoginRecord { node, ..row });
         let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
         let mut silent = Vec::new();
-        for (member, rows) in self.others.query::<Vec<Login>>(&PeerQuery::Logins {}).await {
+        for (member, rows) in self.others.query::<Vec<LoginRecord>>(&PeerQuery::Logins {}).await {
             match rows {
                 Some(rows) => all.extend(of_node(member.id.0, rows)),
                 None => silent.push(member.id.0),
             }
         }
-        logins::latest_first(&mut all);
+        logins::sort_newest_and_truncate(&mut all);
         ClusterLogins { silent, logins: all }
     }
 }

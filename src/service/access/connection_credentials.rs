@@ -8,7 +8,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::{Access, AccessRequirement, Credentials, Denied, Identity, tokens};
+use super::{Access, AccessDenied, AccessRequirement, Credentials, Identity, tokens};
 use domain::access::{Directory, Kind, TokenError, TokenHash, User, VisibilityFilter};
 
 /// Maximum number of credentials stored per connection; the oldest are evicted. An SDK uses one at a time, and two
@@ -82,7 +82,7 @@ impl PresentedCredential {
 
     /// True if the user's password has not changed since these credentials were first presented. This cannot be
     /// determined for an external account.
-    fn is_unchanged(&self, directory: &Directory) -> bool {
+    fn is_password_unchanged(&self, directory: &Directory) -> bool {
         match (&self.proven, &self.who) {
             (VerifiedPrincipal::User(then), Identity::User(name)) => {
                 then.company.is_none() && directory.user(name) == Some(then)
@@ -118,7 +118,7 @@ impl ConnectionCredentials {
         self.lock().clear();
     }
 
-    fn with_token(&self, token: &str) -> Option<PresentedCredential> {
+    fn find_by_token(&self, token: &str) -> Option<PresentedCredential> {
         let shown = self.lock();
         let mut shown = shown.iter();
         shown.find(|one| one.token.as_deref() == Some(token)).cloned()
@@ -144,13 +144,13 @@ impl Access {
         shown: &ConnectionCredentials,
         credentials: &Credentials<'_>,
         from: IpAddr,
-    ) -> Result<(Identity, bool), Denied> {
+    ) -> Result<(Identity, bool), AccessDenied> {
         let who = match self.identify(credentials, from).await {
             Ok(who) => who,
-            Err(Denied::Token(TokenError::Expired)) => {
-                let login = credentials.token.and_then(|token| shown.with_token(token));
+            Err(AccessDenied::Token(TokenError::Expired)) => {
+                let login = credentials.token.and_then(|token| shown.find_by_token(token));
                 let directory = self.directory();
-                let login = login.filter(|login| login.is_unchanged(&directory));
+                let login = login.filter(|login| login.is_password_unchanged(&directory));
                 return match login {
                     Some(login) => Ok((login.who, false)),
                     None => Err(TokenError::Expired.into()),
@@ -182,7 +182,7 @@ impl Access {
                 }
                 VerifiedPrincipal::User(user)
             }
-            Identity::Token(_) => VerifiedPrincipal::ApiToken(TokenHash::of(credentials.token?)?),
+            Identity::Token(_) => VerifiedPrincipal::ApiToken(TokenHash::from_token(credentials.token?)?),
             Identity::Program(program) => VerifiedPrincipal::Program(program.ends_s),
             Identity::Server | Identity::Machine => VerifiedPrincipal::Machine,
         })
@@ -199,11 +199,15 @@ impl Access {
     /// Checks that at least one of these identities has the permission.
     ///
     /// # Errors
-    /// As for [`Access::permit`].
-    pub fn permit_any(&self, identities: &[Identity], needs: &AccessRequirement<'_>) -> Result<(), Denied> {
-        let mut denied = self.permit(&Identity::Nobody, needs);
+    /// As for [`Access::check_permission`].
+    pub fn check_permission_for_any(
+        &self,
+        identities: &[Identity],
+        needs: &AccessRequirement<'_>,
+    ) -> Result<(), AccessDenied> {
+        let mut denied = self.check_permission(&Identity::Nobody, needs);
         for who in identities {
-            denied = self.permit(who, needs);
+            denied = self.check_permission(who, needs);
             if denied.is_ok() {
                 break;
             }
@@ -212,11 +216,16 @@ impl Access {
     }
 
     /// The resources of a kind that one of these identities may read in a namespace.
-    pub fn visible_to_any(&self, identities: &[Identity], kind: Kind, namespace: &str) -> VisibilityFilter {
+    pub fn combined_visibility_filter(
+        &self,
+        identities: &[Identity],
+        kind: Kind,
+        namespace: &str,
+    ) -> VisibilityFilter {
         let directory = self.directory();
         let roles = identities.iter().flat_map(|who| who.roles(&directory));
         directory
-            .visible(roles, kind, Some(namespace))
+            .visibility_filter(roles, kind, Some(namespace))
             .unwrap_or_else(VisibilityFilter::nothing)
     }
 }

@@ -19,10 +19,10 @@ pub struct EffectivePermissions {
     /// Roles of the user.
     pub roles: Vec<String>,
     /// The permissions of these roles.
-    pub permissions: Vec<Rule>,
+    pub permissions: Vec<PermissionRule>,
     /// The access decision for the resource in the request, if the request names one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub decision: Option<Decision>,
+    pub decision: Option<AccessDecision>,
 }
 
 /// A permission of a role.
@@ -32,7 +32,7 @@ pub struct EffectivePermissions {
     derive(schemars::JsonSchema),
     schemars(rename = "PermissionRule")
 )]
-pub struct Rule {
+pub struct PermissionRule {
     /// The role.
     pub role: String,
     /// The resource, with `*` as a wildcard.
@@ -44,22 +44,22 @@ pub struct Rule {
 /// Whether a resource may be read and written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
-pub struct Decision {
+pub struct AccessDecision {
     /// The resource.
     pub resource: String,
     /// The permission that allows reading; `None` if it is not allowed.
-    pub read: Option<Rule>,
+    pub read: Option<PermissionRule>,
     /// The permission that allows writing; `None` if it is not allowed.
-    pub write: Option<Rule>,
+    pub write: Option<PermissionRule>,
 }
 
 impl Access {
     /// The permissions of a client's roles.
-    pub fn rules_of(&self, who: &Identity) -> Vec<Rule> {
+    pub fn permission_rules(&self, who: &Identity) -> Vec<PermissionRule> {
         let directory = self.directory();
         let roles: Vec<&str> = who.roles(&directory).collect();
         let of_roles = directory.permissions().filter(|(role, ..)| roles.contains(role));
-        let rules = of_roles.map(|(role, resource, actions)| Rule {
+        let rules = of_roles.map(|(role, resource, actions)| PermissionRule {
             role: role.to_owned(),
             resource: resource.to_owned(),
             action: actions.as_str().to_owned(),
@@ -71,10 +71,10 @@ impl Access {
     pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
         let directory = self.directory();
         let identity = Identity::User(user.into());
-        let roles: Vec<String> = directory.roles_of(user).map(str::to_owned).collect();
+        let roles: Vec<String> = directory.user_roles(user).map(str::to_owned).collect();
         let by = |resource: &Resource<'_>, action, name: &str| {
             let found = directory.find_permitting_role(identity.roles(&directory), resource, action);
-            found.map(|(role, resource)| Rule {
+            found.map(|(role, resource)| PermissionRule {
                 role: role.to_owned(),
                 resource: resource.to_owned(),
                 action: name.to_owned(),
@@ -84,8 +84,8 @@ impl Access {
             username: user.to_owned(),
             exists: directory.user(user).is_some(),
             is_administrator: directory.is_administrator(user),
-            permissions: self.rules_of(&identity),
-            decision: resource.map(|resource| Decision {
+            permissions: self.permission_rules(&identity),
+            decision: resource.map(|resource| AccessDecision {
                 resource: resource.to_string(),
                 read: by(resource, Action::Read, "r"),
                 write: by(resource, Action::Write, "w"),

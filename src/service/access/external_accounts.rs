@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::check_name;
 use super::logins::LoginResult;
-use super::users::password_of;
-use super::{Access, Denied, Identity};
+use super::users::local_password_hash;
+use super::{Access, AccessDenied, Identity};
 use crate::service::base::caller::Caller;
-use domain::access::{Account, DirectoryError, Edit, ExternalLogin, LDAP};
+use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP};
 use domain::state::Outcome;
 use engine::clock;
 use engine::error::{Error, Result};
@@ -119,11 +119,11 @@ impl Access {
         user: &str,
         password: &str,
         from: IpAddr,
-    ) -> Option<std::result::Result<Arc<str>, Denied>> {
+    ) -> Option<std::result::Result<Arc<str>, AccessDenied>> {
         let ldap = self.company.ldap.as_ref()?;
         let is_local = || {
             let directory = self.directory();
-            !directory.is_initialized() || password_of(&directory, user).is_some()
+            !directory.is_initialized() || local_password_hash(&directory, user).is_some()
         };
         if is_local() {
             return None;
@@ -132,7 +132,7 @@ impl Access {
         if !ldap.is_cached(user, password) {
             if self.failures.is_blocked(from, user, &mark) {
                 self.logins.record(LoginResult::LockedOut, user, from);
-                return Some(Err(Denied::TooManyFailures));
+                return Some(Err(AccessDenied::TooManyFailures));
             }
             // A local password may have just been set for the user through another node.
             self.catch_up().await;
@@ -154,7 +154,7 @@ impl Access {
         user: &str,
         password: &str,
         from: IpAddr,
-    ) -> Option<std::result::Result<Arc<str>, Denied>> {
+    ) -> Option<std::result::Result<Arc<str>, AccessDenied>> {
         let is_new = !ldap.is_cached(user, password);
         let known = self
             .directory()
@@ -165,9 +165,9 @@ impl Access {
         // The second attempt handles a cached account whose user was deleted locally.
         for _ in 0..2 {
             let enter = async |login| self.record_external_login(login, from).await.map(drop);
-            match ldap.check(user, password, id, enter).await {
+            match ldap.check_credentials(user, password, id, enter).await {
                 Err(denied) => return Some(Err(denied)),
-                Ok(LdapOutcome::Silent) => return Some(Err(Denied::CompanySilent)),
+                Ok(LdapOutcome::Silent) => return Some(Err(AccessDenied::CompanySilent)),
                 Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::Gone)) => {
                     if let (LdapOutcome::Gone, Some(known)) = (verdict, &known) {
                         self.accounts.record_account_status(&known.account, None);
@@ -182,19 +182,19 @@ impl Access {
                 Ok(LdapOutcome::Proven(id)) => {
                     let directory = self.directory();
                     let Some(name) = directory.user_of_account(LDAP, &id) else {
-                        ldap.forget(user, password);
+                        ldap.evict_credentials(user, password);
                         continue;
                     };
                     let is_locked = directory.user(name).is_none_or(|user| user.locked);
                     return Some(if is_locked {
-                        Err(Denied::Locked)
+                        Err(AccessDenied::Locked)
                     } else {
                         Ok(Arc::clone(name))
                     });
                 }
             }
         }
-        Some(Err(Denied::NotStored))
+        Some(Err(AccessDenied::NotStored))
     }
 
     /// Stores the account data from an external login, if it has changed. Returns the name of the linked user.
@@ -205,17 +205,17 @@ impl Access {
         &self,
         login: ExternalLogin,
         from: IpAddr,
-    ) -> std::result::Result<Arc<str>, Denied> {
+    ) -> std::result::Result<Arc<str>, AccessDenied> {
         let directory = self.directory();
         let account = &login.company.account;
         let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
         if let Some(name) = directory.user_of_account(&source, &id) {
             let user = directory.user(name);
             if user.is_some_and(|user| user.locked) {
-                return Err(Denied::Locked);
+                return Err(AccessDenied::Locked);
             }
             let known = user.and_then(|user| user.company.as_ref());
-            if let Some(known) = known.filter(|known| known.is_same(&login.company)) {
+            if let Some(known) = known.filter(|known| known.has_same_login_data(&login.company)) {
                 if login.company.login_ms.saturating_sub(known.login_ms) > LOGIN_RECORD_INTERVAL_MS {
                     self.accounts
                         .record_account_status(account, Some(login.company.login_ms));
@@ -223,43 +223,46 @@ impl Access {
                 return Ok(Arc::clone(name));
             }
         } else if !directory.is_initialized() {
-            return Err(Denied::NoAdministrator);
-        } else if is_taken(&login.user, directory.users().map(|(name, _)| name)) {
+            return Err(AccessDenied::NoAdministrator);
+        } else if is_user_name_taken(&login.user, directory.users().map(|(name, _)| name)) {
             return Err(self.reject_name_conflict(&login));
         }
         // The account may have been renamed.
         let known = directory.user_of_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
         if self.accounts.require_external_accounts_level().is_err() {
-            return Err(Denied::NotStored);
+            return Err(AccessDenied::NotStored);
         }
         let stored = self
             .accounts
-            .propose(Edit::CompanyLogin(login.clone()), &Caller::at(who, from))
+            .propose_edit(
+                DirectoryEdit::CompanyLogin(login.clone()),
+                &Caller::without_permission_check(who, from),
+            )
             .await;
         match stored {
             Ok(Outcome::AccessDone) => {
                 let name = self.directory().user_of_account(&source, &id).cloned();
-                name.ok_or(Denied::NotStored)
+                name.ok_or(AccessDenied::NotStored)
             }
             Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
-            Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(Denied::Locked),
-            Ok(Outcome::AccessRefused(DirectoryError::NotBegun)) => Err(Denied::NoAdministrator),
+            Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(AccessDenied::Locked),
+            Ok(Outcome::AccessRefused(DirectoryError::NotBegun)) => Err(AccessDenied::NoAdministrator),
             other => {
                 let why = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
                 tracing::warn!(user = %login.user, "failed to store the login of an external account: {why}");
-                Err(Denied::NotStored)
+                Err(AccessDenied::NotStored)
             }
         }
     }
 
-    fn reject_name_conflict(&self, login: &ExternalLogin) -> Denied {
+    fn reject_name_conflict(&self, login: &ExternalLogin) -> AccessDenied {
         self.company.record_unlinked_account(login);
         tracing::warn!(
             target: "rnacos::audit", user = %login.user, source = %login.company.account.source,
             "an external account has the same name as an existing user; an administrator can link them"
         );
-        Denied::NameTaken
+        AccessDenied::NameTaken
     }
 
     /// Links a user to an external account. The user can no longer log in with a local password.
@@ -267,7 +270,7 @@ impl Access {
     /// # Errors
     /// The user does not exist or is the last administrator, or the account is already linked; otherwise as for any
     /// write.
-    pub async fn link(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
+    pub async fn link_external_account(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
         check_name("source", &account.source)?;
         check_name("id", &account.id)?;
         let directory = self.directory();
@@ -278,23 +281,27 @@ impl Access {
         }
         self.accounts.require_external_accounts_level()?;
         let user = user.into();
-        self.accounts.edit(Edit::Link { user, account }, caller).await
+        self.accounts
+            .apply_edit(DirectoryEdit::Link { user, account }, caller)
+            .await
     }
 
     /// Locks or unlocks a user. Locking revokes all tokens of the user.
     ///
     /// # Errors
     /// The user does not exist, or is the last administrator; otherwise as for any write.
-    pub async fn lock(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
+    pub async fn set_user_locked(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
         self.accounts.require_external_accounts_level()?;
         let user = user.into();
-        self.accounts.edit(Edit::LockUser { user, locked }, caller).await
+        self.accounts
+            .apply_edit(DirectoryEdit::LockUser { user, locked }, caller)
+            .await
     }
 }
 
 /// True if the name is unavailable for a new user: another user has it (ignoring case), or it is reserved in the audit
 /// log.
-fn is_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
+fn is_user_name_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
     let is_reserved = [Identity::Server, Identity::Machine]
         .iter()
         .any(|other| other.name() == name)
@@ -323,10 +330,10 @@ mod tests {
             "",
             "a\tb",
         ] {
-            assert!(is_taken(taken, users.into_iter()), "{taken}");
+            assert!(is_user_name_taken(taken, users.into_iter()), "{taken}");
         }
         for free in ["anna", "token", "李"] {
-            assert!(!is_taken(free, users.into_iter()), "{free}");
+            assert!(!is_user_name_taken(free, users.into_iter()), "{free}");
         }
     }
 }

@@ -14,16 +14,16 @@ use super::passwords::PasswordFingerprint;
 use engine::clock;
 
 /// Time for which failures are counted.
-const WINDOW: Duration = Duration::from_secs(60);
+const FAILURE_WINDOW: Duration = Duration::from_secs(60);
 
 /// Ratio of the per-address limit to the per-user limit. Offices and proxies share one address among many users.
 const ADDRESS_LIMIT_FACTOR: u32 = 20;
 
-/// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`Failures::evict`].
+/// Maximum number of counters. When it is reached, the least useful ones are dropped; see [`LoginFailureLimiter::evict`].
 const COUNTERS_MAX: usize = 100_000;
 
 /// An address together with a user, or an address alone.
-type Source = (IpAddr, Option<Box<str>>);
+type FailureCounterKey = (IpAddr, Option<Box<str>>);
 
 /// The address under which failures are counted. A single machine usually has an entire IPv6 /64 network, so those
 /// addresses share their counters.
@@ -36,13 +36,13 @@ fn counted_address(from: IpAddr) -> IpAddr {
 
 /// Counts of wrong passwords.
 #[derive(Debug)]
-pub(super) struct Failures {
+pub(super) struct LoginFailureLimiter {
     per_minute: u32,
-    counted: Mutex<HashMap<Source, Count>>,
+    counted: Mutex<HashMap<FailureCounterKey, FailureCounter>>,
 }
 
 #[derive(Debug)]
-struct Count {
+struct FailureCounter {
     since: Instant,
     failures: u32,
     /// For a per-user counter: the number of attempts with each wrong password. The map stays small, because additional
@@ -50,9 +50,9 @@ struct Count {
     attempts: HashMap<PasswordFingerprint, u32>,
 }
 
-impl Count {
-    fn new(since: Instant) -> Count {
-        Count {
+impl FailureCounter {
+    fn new(since: Instant) -> FailureCounter {
+        FailureCounter {
             since,
             failures: 0,
             attempts: HashMap::new(),
@@ -60,14 +60,14 @@ impl Count {
     }
 
     fn is_current(&self, now: Instant) -> bool {
-        now.duration_since(self.since) < WINDOW
+        now.duration_since(self.since) < FAILURE_WINDOW
     }
 }
 
-impl Failures {
+impl LoginFailureLimiter {
     /// Allows `per_minute` wrong passwords for a user from one address.
-    pub(super) fn new(per_minute: u32) -> Failures {
-        Failures {
+    pub(super) fn new(per_minute: u32) -> LoginFailureLimiter {
+        LoginFailureLimiter {
             per_minute,
             counted: Mutex::default(),
         }
@@ -77,7 +77,11 @@ impl Failures {
     pub(super) fn is_blocked(&self, from: IpAddr, user: &str, password: &PasswordFingerprint) -> bool {
         let (now, from) = (clock::now(), counted_address(from));
         let counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
-        let current = |key| counted.get(&key).filter(|count: &&Count| count.is_current(now));
+        let current = |key| {
+            counted
+                .get(&key)
+                .filter(|count: &&FailureCounter| count.is_current(now))
+        };
         let of_user =
             current((from, Some(user.into()))).is_some_and(|count| match count.attempts.get(password) {
                 Some(attempts) => *attempts >= self.per_minute,
@@ -96,9 +100,9 @@ impl Failures {
         }
         for key in [(from, Some(user.into())), (from, None)] {
             let is_user = key.1.is_some();
-            let count = counted.entry(key).or_insert_with(|| Count::new(now));
+            let count = counted.entry(key).or_insert_with(|| FailureCounter::new(now));
             if !count.is_current(now) {
-                *count = Count::new(now);
+                *count = FailureCounter::new(now);
             }
             count.failures = count.failures.saturating_add(1);
             if is_user {
@@ -109,8 +113,8 @@ impl Failures {
 
     /// Evicts expired counters and, if that is not enough, those below their limit, so that blocked clients stay
     /// blocked. At least half of the capacity is free afterwards, so this runs rarely.
-    fn evict(&self, counted: &mut HashMap<Source, Count>, now: Instant) {
-        counted.retain(|_, count| now.duration_since(count.since) < WINDOW);
+    fn evict(&self, counted: &mut HashMap<FailureCounterKey, FailureCounter>, now: Instant) {
+        counted.retain(|_, count| now.duration_since(count.since) < FAILURE_WINDOW);
         if counted.len() > COUNTERS_MAX / 2 {
             counted.retain(|_, count| count.failures >= self.per_minute);
         }
@@ -129,13 +133,13 @@ mod tests {
     }
 
     /// True if even a password that has not been tried yet is rejected unchecked.
-    fn rejects(failures: &Failures, from: IpAddr, user: &str) -> bool {
+    fn blocks_new_password(failures: &LoginFailureLimiter, from: IpAddr, user: &str) -> bool {
         failures.is_blocked(from, user, &password(9))
     }
 
     #[tokio::test(start_paused = true)]
     async fn repeated_old_password_blocks_no_other_login() {
-        let failures = Failures::new(2);
+        let failures = LoginFailureLimiter::new(2);
         let here = IpAddr::from([10, 0, 0, 1]);
         failures.record(here, "ann", password(1));
         assert!(!failures.is_blocked(here, "ann", &password(1)));
@@ -148,24 +152,26 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn user_and_address_limits_last_one_minute() {
-        let failures = Failures::new(2);
+        let failures = LoginFailureLimiter::new(2);
         let (here, there) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
         failures.record(here, "ann", password(1));
-        assert!(!rejects(&failures, here, "ann"));
+        assert!(!blocks_new_password(&failures, here, "ann"));
         failures.record(here, "ann", password(2));
-        assert!(rejects(&failures, here, "ann"));
-        assert!(!rejects(&failures, there, "ann") && !rejects(&failures, here, "bob"));
+        assert!(blocks_new_password(&failures, here, "ann"));
+        assert!(
+            !blocks_new_password(&failures, there, "ann") && !blocks_new_password(&failures, here, "bob")
+        );
         for user in 0..38 {
             failures.record(here, &user.to_string(), password(1));
         }
-        assert!(rejects(&failures, here, "bob"));
-        tokio::time::advance(WINDOW).await;
-        assert!(!rejects(&failures, here, "bob") && !rejects(&failures, here, "ann"));
+        assert!(blocks_new_password(&failures, here, "bob"));
+        tokio::time::advance(FAILURE_WINDOW).await;
+        assert!(!blocks_new_password(&failures, here, "bob") && !blocks_new_password(&failures, here, "ann"));
     }
 
     #[tokio::test(start_paused = true)]
     async fn eviction_keeps_blocked_clients_blocked() {
-        let failures = Failures::new(2);
+        let failures = LoginFailureLimiter::new(2);
         let refused = IpAddr::from([10, 0, 0, 1]);
         failures.record(refused, "ann", password(1));
         failures.record(refused, "ann", password(2));
@@ -176,18 +182,18 @@ mod tests {
                 password(1),
             );
         }
-        assert!(rejects(&failures, refused, "ann"));
+        assert!(blocks_new_password(&failures, refused, "ann"));
         assert!(failures.counted.lock().unwrap().len() <= COUNTERS_MAX + 1);
     }
 
     #[tokio::test(start_paused = true)]
     async fn ipv6_network_shares_one_counter() {
-        let failures = Failures::new(2);
+        let failures = LoginFailureLimiter::new(2);
         let address = |last: u16| IpAddr::from([0x2001, 0xdb8, 0, 1, 0, 0, 0, last]);
         failures.record(address(1), "ann", password(1));
         failures.record(address(2), "ann", password(2));
-        assert!(rejects(&failures, address(3), "ann"));
-        assert!(!rejects(
+        assert!(blocks_new_password(&failures, address(3), "ann"));
+        assert!(!blocks_new_password(
             &failures,
             IpAddr::from([0x2001, 0xdb8, 0, 2, 0, 0, 0, 1]),
             "ann"

@@ -7,10 +7,10 @@ use serde_json::json;
 use super::accounts::{AccessFilter, RolePermission};
 use super::{Access, Identity};
 use crate::service::base::caller::Caller;
-use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
+use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
 use domain::model::{PageRequest, UnknownNamespace};
 use engine::error::{Error, Result};
-use engine::local_command::{LocalCommand, NOT_FOUND, WARNING};
+use engine::local_command::{LocalCommand, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX};
 
 /// Address shown in the audit log.
 const LOCAL_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -25,25 +25,25 @@ impl Access {
     ///
     /// # Errors
     /// [`Error::Invalid`] if the command cannot succeed. Any other error can be retried.
-    pub async fn run(&self, command: LocalCommand) -> Result<Vec<String>> {
+    pub async fn run_local_command(&self, command: LocalCommand) -> Result<Vec<String>> {
         if !command.is_read_only() {
             // Each change first compares with the stored users, which must not be stale.
             self.log.catch_up().await?;
         }
-        let caller = Caller::at(Identity::Machine, LOCAL_ADDRESS);
-        let warning = self.warning(&command);
+        let caller = Caller::without_permission_check(Identity::Machine, LOCAL_ADDRESS);
+        let warning = self.command_warning(&command);
         let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
-                self.replace_hash(&user, &hash, false).await?;
+                self.replace_password_hash(&user, &hash, false).await?;
                 format!("reset the password of user {user}")
             }
             LocalCommand::ChangePassword { user, hash } => {
-                self.replace_hash(&user, &hash, true).await?;
+                self.replace_password_hash(&user, &hash, true).await?;
                 format!("changed the password of user {user}; existing sessions stay valid until they expire")
             }
             LocalCommand::AddUser { user, hash } => {
                 self.accounts
-                    .add_user(&user, PasswordHash::stored(&hash), &caller)
+                    .add_user(&user, PasswordHash::from_stored_hash(&hash), &caller)
                     .await?;
                 format!("created user {user}")
             }
@@ -53,11 +53,11 @@ impl Access {
                 format!("deleted user {user}")
             }
             LocalCommand::Bind { role, user } => {
-                self.bind(&role, &user, &caller).await?;
+                self.bind_any_role(&role, &user, &caller).await?;
                 format!("assigned role {role} to user {user}")
             }
             LocalCommand::Unbind { role, user } => {
-                let unbind = self.accounts.unbind(&role, user.as_deref(), &caller);
+                let unbind = self.accounts.unbind_role(&role, user.as_deref(), &caller);
                 let named = user.as_deref().unwrap_or("USER");
                 let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
                 self.require_removal(unbind, missing).await?;
@@ -100,27 +100,27 @@ impl Access {
     }
 
     /// Assigns any role, including the administrator role, which the Nacos route rejects.
-    async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+    async fn bind_any_role(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         match role {
-            ADMINISTRATOR => self.accounts.grant_administrator(user, caller).await,
-            _ => self.accounts.bind(role, user, caller).await,
+            ADMINISTRATOR_ROLE => self.accounts.grant_administrator(user, caller).await,
+            _ => self.accounts.bind_role(role, user, caller).await,
         }
     }
 
     /// A warning about a change that is allowed, but may not be what the operator expects.
-    fn warning(&self, command: &LocalCommand) -> Option<String> {
+    fn command_warning(&self, command: &LocalCommand) -> Option<String> {
         match command {
             LocalCommand::Grant { resource, .. } => {
                 let id = resource.split(':').next().filter(|id| !id.contains('*'))?;
                 let all = self.state.namespaces();
                 let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
-                Some(format!("{WARNING}{}", UnknownNamespace::find(id, &all)?))
+                Some(format!("{WARNING_PREFIX}{}", UnknownNamespace::find(id, &all)?))
             }
             LocalCommand::Bind { role, .. }
-                if role == ADMINISTRATOR && self.state.approval_rules().any_requires_approval() =>
+                if role == ADMINISTRATOR_ROLE && self.state.approval_rules().any_requires_approval() =>
             {
                 Some(format!(
-                    "{WARNING}approval rules exist, so this change is audited and reported as an emergency change"
+                    "{WARNING_PREFIX}approval rules exist, so this change is audited and reported as an emergency change"
                 ))
             }
             _ => None,
@@ -133,15 +133,18 @@ impl Access {
             .items
     }
 
-    async fn replace_hash(&self, user: &str, hash: &str, keep_tokens: bool) -> Result<()> {
+    async fn replace_password_hash(&self, user: &str, hash: &str, keep_tokens: bool) -> Result<()> {
         self.require_user(user)?;
-        let edit = Edit::SetPassword {
+        let edit = DirectoryEdit::SetPassword {
             user: user.into(),
-            password: PasswordHash::stored(hash),
+            password: PasswordHash::from_stored_hash(hash),
             keep_tokens,
         };
         self.accounts
-            .edit(edit, &Caller::at(Identity::Machine, LOCAL_ADDRESS))
+            .apply_edit(
+                edit,
+                &Caller::without_permission_check(Identity::Machine, LOCAL_ADDRESS),
+            )
             .await
     }
 
@@ -182,7 +185,7 @@ impl Access {
         let before = rights();
         removal.await?;
         if rights() == before {
-            let why = format!("{NOT_FOUND}{missing}");
+            let why = format!("{NOT_FOUND_ERROR_PREFIX}{missing}");
             return Err(Error::Invalid(why));
         }
         Ok(())
@@ -195,7 +198,9 @@ impl Access {
         if directory.user(user).is_some() {
             return Ok(());
         }
-        let roles = directory.bindings().filter(|(role, _)| *role == ADMINISTRATOR);
+        let roles = directory
+            .bindings()
+            .filter(|(role, _)| *role == ADMINISTRATOR_ROLE);
         let administrators: Vec<_> = roles.map(|(_, user)| user).collect();
         Err(Error::Invalid(if administrators.is_empty() {
             "there is no administrator yet: every node logs how to create one at startup".to_owned()

@@ -32,7 +32,7 @@ impl LocalTokens {
     /// Issues a token.
     pub(super) fn issue(&self) -> String {
         let ticket = format!("{LOCAL_TOKEN_PREFIX}{:032x}", rand::random::<u128>());
-        let mut given = self.issued();
+        let mut given = self.lock_tokens();
         if given.len() == LOCAL_TOKENS_MAX {
             given.remove(0);
         }
@@ -43,14 +43,14 @@ impl LocalTokens {
     /// True for a valid token.
     pub(super) fn is_valid(&self, token: &str) -> bool {
         token.starts_with(LOCAL_TOKEN_PREFIX) && {
-            let mut given = self.issued();
+            let mut given = self.lock_tokens();
             let now = clock::now();
             given.retain(|(_, until)| *until > now);
             given.iter().any(|(ticket, _)| constant_time_eq(ticket, token))
         }
     }
 
-    fn issued(&self) -> MutexGuard<'_, Vec<(String, Instant)>> {
+    fn lock_tokens(&self) -> MutexGuard<'_, Vec<(String, Instant)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

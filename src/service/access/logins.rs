@@ -39,7 +39,7 @@ pub enum LoginResult {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct Login {
+pub struct LoginRecord {
     /// Result of the login attempts.
     pub event: LoginResult,
     /// The user name that was entered.
@@ -57,13 +57,13 @@ pub struct Login {
 
 /// Logins on this node. Successful ones are stored separately, so that a flood of failures does not evict them.
 #[derive(Debug, Default)]
-pub(super) struct Logins {
-    right: Mutex<VecDeque<Login>>,
-    wrong: Mutex<VecDeque<Login>>,
+pub(super) struct LoginHistory {
+    right: Mutex<VecDeque<LoginRecord>>,
+    wrong: Mutex<VecDeque<LoginRecord>>,
 }
 
-impl Logins {
-    pub(super) fn of(&self, event: LoginResult) -> MutexGuard<'_, VecDeque<Login>> {
+impl LoginHistory {
+    pub(super) fn lock_rows(&self, event: LoginResult) -> MutexGuard<'_, VecDeque<LoginRecord>> {
         let rows = match event {
             LoginResult::LoggedIn => &self.right,
             LoginResult::Refused | LoginResult::LockedOut => &self.wrong,
@@ -74,7 +74,7 @@ impl Logins {
     pub(super) fn record(&self, event: LoginResult, user: &str, from: IpAddr) {
         let (now_ms, address) = (clock::wall_ms(), from.to_string());
         let user = user.get(..user.floor_char_boundary(128)).unwrap_or_default();
-        let mut rows = self.of(event);
+        let mut rows = self.lock_rows(event);
         let equal = rows.iter_mut().rev().take(SCANNED_ROWS_MAX).find(|row| {
             row.event == event
                 && row.user == user
@@ -89,7 +89,7 @@ impl Logins {
         if rows.len() == ROWS_MAX {
             rows.pop_front();
         }
-        rows.push_back(Login {
+        rows.push_back(LoginRecord {
             event,
             user: user.to_owned(),
             address,
@@ -100,10 +100,10 @@ impl Logins {
     }
 }
 
-impl Logins {
+impl LoginHistory {
     /// Addresses that were locked out since `since_ms` because of too many failed attempts.
     fn locked_out_since(&self, since_ms: i64) -> BTreeSet<String> {
-        let rows = self.of(LoginResult::LockedOut);
+        let rows = self.lock_rows(LoginResult::LockedOut);
         let recent = rows
             .iter()
             .rev()
@@ -116,7 +116,7 @@ impl Logins {
 }
 
 /// Sorts rows and keeps the first [`LISTED_MAX`].
-pub(crate) fn latest_first(rows: &mut Vec<Login>) {
+pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<LoginRecord>) {
     rows.sort_by_key(|row| std::cmp::Reverse((row.at_ms, row.node)));
     rows.truncate(LISTED_MAX);
 }
@@ -128,10 +128,15 @@ impl Access {
     }
 
     /// Logins on this node, latest first.
-    pub(crate) fn logins(&self) -> Vec<Login> {
-        let mut rows: Vec<_> = self.logins.of(LoginResult::LoggedIn).iter().cloned().collect();
-        rows.extend(self.logins.of(LoginResult::Refused).iter().cloned());
-        latest_first(&mut rows);
+    pub(crate) fn logins(&self) -> Vec<LoginRecord> {
+        let mut rows: Vec<_> = self
+            .logins
+            .lock_rows(LoginResult::LoggedIn)
+            .iter()
+            .cloned()
+            .collect();
+        rows.extend(self.logins.lock_rows(LoginResult::Refused).iter().cloned());
+        sort_newest_and_truncate(&mut rows);
         rows
     }
 }
@@ -142,7 +147,7 @@ mod tests {
 
     #[test]
     fn identical_events_merge_and_floods_evict_no_successful_login() {
-        let logins = Logins::default();
+        let logins = LoginHistory::default();
         let from = |last: u8| IpAddr::from([10, 0, 0, last]);
         logins.record(LoginResult::LoggedIn, "ann", from(1));
         logins.record(LoginResult::LoggedIn, "ann", from(1));
@@ -151,12 +156,12 @@ mod tests {
             logins.record(LoginResult::Refused, &user.to_string(), from(3));
         }
         let right: Vec<_> = logins
-            .of(LoginResult::LoggedIn)
+            .lock_rows(LoginResult::LoggedIn)
             .iter()
             .map(|row| row.count)
             .collect();
         assert_eq!(right, [2, 1]);
-        let wrong = logins.of(LoginResult::Refused);
+        let wrong = logins.lock_rows(LoginResult::Refused);
         assert_eq!((wrong.len(), wrong[0].user.as_str()), (ROWS_MAX, "1"));
     }
 }

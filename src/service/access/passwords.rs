@@ -21,7 +21,7 @@ const DUMMY_HASH: &str = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkD
 pub(super) type PasswordFingerprint = [u8; 32];
 
 /// Verifies passwords.
-pub(super) struct Passwords {
+pub(super) struct PasswordVerifier {
     /// Random per-process key. Without it, cached fingerprints are useless for guessing passwords.
     key: [u8; 32],
     right: Mutex<HashSet<PasswordFingerprint>>,
@@ -29,16 +29,16 @@ pub(super) struct Passwords {
     places: Semaphore,
 }
 
-impl std::fmt::Debug for Passwords {
+impl std::fmt::Debug for PasswordVerifier {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Passwords").finish_non_exhaustive()
     }
 }
 
-impl Passwords {
-    pub(super) fn new() -> Passwords {
+impl PasswordVerifier {
+    pub(super) fn new() -> PasswordVerifier {
         let cores = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
-        Passwords {
+        PasswordVerifier {
             key: rand::random(),
             right: Mutex::default(),
             places: Semaphore::new(cores.div_ceil(2)),
@@ -61,7 +61,7 @@ impl Passwords {
             return true;
         }
         let exists = hash.is_some();
-        let hash = hash.unwrap_or_else(|| PasswordHash::stored(DUMMY_HASH));
+        let hash = hash.unwrap_or_else(|| PasswordHash::from_stored_hash(DUMMY_HASH));
         let (of, text) = (hash.clone(), password.to_owned());
         let matches = tokio::task::spawn_blocking(move || of.verify(&text))
             .await
@@ -99,8 +99,8 @@ mod tests {
 
     #[tokio::test]
     async fn valid_passwords_are_cached_and_unknown_users_fail() {
-        let passwords = Passwords::new();
-        let hash = PasswordHash::stored(DUMMY_HASH);
+        let passwords = PasswordVerifier::new();
+        let hash = PasswordHash::from_stored_hash(DUMMY_HASH);
         assert!(!passwords.verify(Some(hash.clone()), "wrong").await);
         assert!(!passwords.is_cached(&hash, "nacos"));
         assert!(passwords.verify(Some(hash.clone()), "nacos").await);

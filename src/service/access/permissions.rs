@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::observed::UnauthorizedRequest;
-use super::{Access, AccessRequirement, Denied};
+use super::unauthorized_requests::UnauthorizedRequest;
+use super::{Access, AccessDenied, AccessRequirement};
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::model::NamespaceId;
@@ -14,24 +14,24 @@ impl Access {
     ///
     /// # Errors
     /// The caller does not have the permission.
-    pub fn allow(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
+    pub fn check_caller_permission(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
         if self.requires_auth(caller.area) {
-            self.permit(&caller.who, needs)?;
+            self.check_permission(&caller.who, needs)?;
             // Writes are confirmed against the revision at which the request was admitted, so that revision must also
             // allow them.
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
-                self.permit_by(|| Arc::clone(&admitted.directory), &caller.who, needs)?;
+                self.check_permission_with_directory(|| Arc::clone(&admitted.directory), &caller.who, needs)?;
             }
         } else if caller.asked.is_some() {
-            self.record_served(caller, self.permit(&caller.who, needs).err());
+            self.record_served(caller, self.check_permission(&caller.who, needs).err());
         }
         Ok(())
     }
 
     /// Records a request that would be rejected if logins were required.
-    fn record_served(&self, caller: &Caller, denied: Option<Denied>) {
+    fn record_served(&self, caller: &Caller, denied: Option<AccessDenied>) {
         if let Some((request, denied)) = unauthorized_request(caller).zip(denied) {
             self.observed.record_served(&request, denied);
         }
@@ -57,10 +57,10 @@ impl CallerPermissions {
     /// Checks the permission for a resource.
     ///
     /// # Errors
-    /// As [`Access::allow`].
-    pub fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+    /// As [`Access::check_caller_permission`].
+    pub fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
         self.access
-            .allow(&self.caller, &AccessRequirement::Resource(*resource, action))
+            .check_caller_permission(&self.caller, &AccessRequirement::Resource(*resource, action))
     }
 
     /// Checks the permissions for a request that covers many resources. The calling code must omit those that are not
@@ -68,21 +68,21 @@ impl CallerPermissions {
     ///
     /// # Errors
     /// None of the resources is permitted.
-    pub fn permit_some<'r>(
+    pub fn check_any_permitted<'r>(
         &self,
         resources: impl Iterator<Item = Resource<'r>>,
         action: Action,
     ) -> Result<()> {
         let (mut is_some_permitted, mut refused) = (false, None);
         for resource in resources {
-            match self.permit(&resource, action) {
+            match self.check_permission(&resource, action) {
                 Ok(()) => is_some_permitted = true,
                 Err(error) => refused = Some(error),
             }
         }
         match refused {
             Some(error) if !is_some_permitted => return Err(error),
-            Some(_) => self.record_rejected(Denied::NotAllowed),
+            Some(_) => self.record_rejected(AccessDenied::NotAllowed),
             None => {}
         }
         Ok(())
@@ -91,18 +91,19 @@ impl CallerPermissions {
     /// Checks the permission for an operation that affects all namespaces.
     ///
     /// # Errors
-    /// As [`Access::allow`].
+    /// As [`Access::check_caller_permission`].
     pub fn require_administrator(&self) -> Result<()> {
-        self.access.allow(&self.caller, &AccessRequirement::Administrator)
+        self.access
+            .check_caller_permission(&self.caller, &AccessRequirement::Administrator)
     }
 
     /// Returns a filter for the resources that the caller may list, in one namespace or in all.
     ///
     /// # Errors
     /// The caller may read nothing in that scope.
-    pub fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
+    pub fn visibility_filter(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
         let CallerPermissions { access, caller } = self;
-        let find = || access.visible(&caller.who, kind, namespace.map(NamespaceId::as_str));
+        let find = || access.visibility_filter(&caller.who, kind, namespace.map(NamespaceId::as_str));
         if access.requires_auth(caller.area) {
             return Ok(find()?);
         }
@@ -113,21 +114,21 @@ impl CallerPermissions {
     }
 
     /// Whether the caller may read any config, service or entry of the AI registry in a namespace.
-    pub fn can_read_in(&self, namespace: &NamespaceId) -> bool {
+    pub fn can_read_namespace(&self, namespace: &NamespaceId) -> bool {
         let kinds = [Kind::Config, Kind::Naming, Kind::Ai];
         kinds
             .into_iter()
-            .any(|kind| self.visible(kind, Some(namespace)).is_ok())
+            .any(|kind| self.visibility_filter(kind, Some(namespace)).is_ok())
     }
 
-    /// As [`CallerPermissions::visible`] for all namespaces, for a list that is empty if the caller may read nothing.
-    pub fn readable(&self, kind: Kind) -> VisibilityFilter {
-        self.visible(kind, None)
+    /// As [`CallerPermissions::visibility_filter`] for all namespaces, for a list that is empty if the caller may read nothing.
+    pub fn visibility_filter_or_empty(&self, kind: Kind) -> VisibilityFilter {
+        self.visibility_filter(kind, None)
             .unwrap_or_else(|_denied| VisibilityFilter::nothing())
     }
 
     /// Records that the request, or a part of it, was rejected.
-    pub fn record_rejected(&self, denied: Denied) {
+    pub fn record_rejected(&self, denied: AccessDenied) {
         if let Some(request) = unauthorized_request(&self.caller) {
             self.access.observed.record_rejected(&request, denied);
         }

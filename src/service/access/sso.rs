@@ -5,14 +5,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use identity::oidc::{AccessTokenError, LoginRedirect, OidcAuthenticator, OidcError, flow_key};
-pub use identity::oidc::{COOKIE_S, CallbackParams};
+pub use identity::oidc::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use serde::Serialize;
 
 use super::logins::LoginResult;
 use super::users::LoginGrant;
-use super::{Access, Denied, Identity};
-use crate::service::base::caller::Program;
-use domain::access::{ADMINISTRATOR, Account, TokenError};
+use super::{Access, AccessDenied, Identity};
+use crate::service::base::caller::OidcClient;
+use domain::access::{ADMINISTRATOR_ROLE, Account, TokenError};
 
 /// Login methods that the login page offers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -33,7 +33,7 @@ pub enum SsoLoginError {
     /// The provider did not authenticate the user.
     Provider(OidcError),
     /// The account is denied access, permanently or temporarily.
-    Denied(Denied),
+    Denied(AccessDenied),
 }
 
 impl SsoLoginError {
@@ -44,8 +44,8 @@ impl SsoLoginError {
             SsoLoginError::Provider(OidcError::Late) => "late",
             SsoLoginError::Provider(OidcError::Refused) => "refused",
             SsoLoginError::Provider(OidcError::Invalid) => "invalid",
-            SsoLoginError::Denied(Denied::Locked) => "locked",
-            SsoLoginError::Denied(Denied::NameTaken) => "taken",
+            SsoLoginError::Denied(AccessDenied::Locked) => "locked",
+            SsoLoginError::Denied(AccessDenied::NameTaken) => "taken",
             SsoLoginError::Denied(_) => "later",
         }
     }
@@ -58,12 +58,12 @@ impl Access {
         LoginMethods {
             with_form: settings.with_passwords || settings.ldap.is_some(),
             with_provider: oidc.is_some(),
-            button: oidc.and_then(OidcAuthenticator::button).map(str::to_owned),
+            button: oidc.and_then(OidcAuthenticator::button_label).map(str::to_owned),
         }
     }
 
     /// The callback URL of this server, to which the provider redirects the browser. `None` without a provider.
-    pub fn provider_callback(&self) -> Option<&str> {
+    pub fn sso_callback_url(&self) -> Option<&str> {
         self.company.oidc.as_ref().map(OidcAuthenticator::redirect_url)
     }
 
@@ -73,10 +73,12 @@ impl Access {
     /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
         // The leader stores the token signing secret soon after the first start.
-        self.wait_briefly_for(|access| access.directory().secret().is_some())
+        self.wait_for_bootstrap_condition(|access| access.directory().secret().is_some())
             .await;
-        let (oidc, key) = self.provider_with_key()?;
-        oidc.begin(&key, page).await.map_err(SsoLoginError::Provider)
+        let (oidc, key) = self.provider_and_flow_key()?;
+        oidc.begin_login(&key, page)
+            .await
+            .map_err(SsoLoginError::Provider)
     }
 
     /// Completes an SSO login when the browser returns from the provider. Also returns the console page to redirect to.
@@ -88,15 +90,18 @@ impl Access {
         back: &CallbackParams<'_>,
         from: IpAddr,
     ) -> Result<(LoginGrant, String), SsoLoginError> {
-        let (oidc, key) = self.provider_with_key()?;
-        let arrival = oidc.finish(&key, back).await.map_err(SsoLoginError::Provider)?;
+        let (oidc, key) = self.provider_and_flow_key()?;
+        let arrival = oidc
+            .finish_login(&key, back)
+            .await
+            .map_err(SsoLoginError::Provider)?;
         // The user may have been locked or linked through another node a moment ago.
         self.catch_up().await;
         let user = self.record_external_login(arrival.login, from).await;
         let user = user.map_err(SsoLoginError::Denied)?;
         self.logins.record(LoginResult::LoggedIn, &user, from);
-        let token = self.issue(&user, true);
-        let (token, ttl_s) = token.ok_or(SsoLoginError::Denied(Denied::Starting))?;
+        let token = self.issue_token(&user, true);
+        let (token, ttl_s) = token.ok_or(SsoLoginError::Denied(AccessDenied::Starting))?;
         let welcome = LoginGrant {
             is_administrator: self.directory().is_administrator(&user),
             user: user.to_string(),
@@ -107,8 +112,8 @@ impl Access {
     }
 
     /// The provider, and the key with which any node of the cluster can finish a login.
-    fn provider_with_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
-        let unknown = SsoLoginError::Denied(Denied::Starting);
+    fn provider_and_flow_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
+        let unknown = SsoLoginError::Denied(AccessDenied::Starting);
         let oidc = self.company.oidc.as_ref().ok_or(unknown)?;
         let directory = self.directory();
         let secret = directory.secret().ok_or(unknown)?;
@@ -119,7 +124,7 @@ impl Access {
     ///
     /// # Errors
     /// The provider does not respond.
-    pub async fn provider_logout(&self) -> Result<Option<String>, SsoLoginError> {
+    pub async fn sso_logout_url(&self) -> Result<Option<String>, SsoLoginError> {
         match &self.company.oidc {
             Some(oidc) => oidc.logout_url().await.map_err(SsoLoginError::Provider),
             None => Ok(None),
@@ -127,7 +132,10 @@ impl Access {
     }
 
     /// Authenticates a program by a token of the provider. `None` if the token was not issued by the provider.
-    pub(super) async fn identify_program(&self, token: &str) -> Option<Result<Identity, Denied>> {
+    pub(super) async fn authenticate_provider_token(
+        &self,
+        token: &str,
+    ) -> Option<Result<Identity, AccessDenied>> {
         let oidc = self.company.oidc.as_ref()?;
         Some(match oidc.authenticate_application(token).await? {
             Ok(found) => {
@@ -140,18 +148,18 @@ impl Access {
                     id: person.id,
                     name: person.name,
                 });
-                let program = Program {
+                let program = OidcClient {
                     name: name.into(),
                     account: account.map(Arc::new),
                     roles: found.roles,
                     ends_s: found.ends_s,
                 };
                 match program.is_locked(&self.directory()) {
-                    true => Err(Denied::Locked),
+                    true => Err(AccessDenied::Locked),
                     false => Ok(Identity::Program(program)),
                 }
             }
-            Err(AccessTokenError::Silent) => Err(Denied::CompanySilent),
+            Err(AccessTokenError::Silent) => Err(AccessDenied::CompanySilent),
             Err(AccessTokenError::Expired) => Err(TokenError::Expired.into()),
             Err(AccessTokenError::Refused) => Err(TokenError::Signature.into()),
         })
@@ -165,6 +173,6 @@ impl Access {
             return false;
         }
         let directory = self.directory();
-        directory.source_of(name).is_none() && !directory.has_binding(name, ADMINISTRATOR)
+        directory.login_source(name).is_none() && !directory.has_binding(name, ADMINISTRATOR_ROLE)
     }
 }

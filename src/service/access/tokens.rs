@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use super::{Access, Denied};
+use super::{Access, AccessDenied};
 use domain::access::{
     Claims, ConsoleSessionClaims, Directory, RevokedSessions, TokenError, TokenKeys, TokenSecrets,
 };
@@ -14,7 +14,7 @@ use engine::clock;
 
 /// Sent in place of a token while applications need no login (nacos-protocol.md, "Authentication"). Some SDKs do not
 /// start without one. It grants no access.
-pub(super) const NO_TOKEN: &str = "AUTH_DISABLED";
+pub(super) const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 
 /// Maximum token lifetime for users with an external account, in seconds.
 const EXTERNAL_TOKEN_TTL_MAX_S: u32 = 24 * 3_600;
@@ -24,7 +24,7 @@ const CACHED_TOKENS_MAX: usize = 65_536;
 
 /// Verified tokens, and the keys that verify them.
 #[derive(Debug, Default)]
-pub(super) struct Tokens {
+pub(super) struct TokenCache {
     checked: RwLock<HashMap<Box<str>, VerifiedToken>>,
     kept: RwLock<Option<CachedTokenKeys>>,
     /// Console sessions that were logged out.
@@ -59,13 +59,13 @@ struct VerifiedToken {
 
 impl Access {
     /// The user whom a token was issued to.
-    pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, Denied> {
-        if token == NO_TOKEN {
+    pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, AccessDenied> {
+        if token == PLACEHOLDER_TOKEN {
             let has_begun = self.directory().is_initialized();
             return Err(if has_begun {
-                Denied::NotLoggedIn
+                AccessDenied::NotLoggedIn
             } else {
-                Denied::NoAdministrator
+                AccessDenied::NoAdministrator
             });
         }
         let now_s = now_s();
@@ -80,21 +80,26 @@ impl Access {
             .cloned();
         let checked = match known {
             Some(checked) => checked,
-            None => self.check_token(token, &keys.ok_or(Denied::Starting)?, now_s)?,
+            None => self.check_token(token, &keys.ok_or(AccessDenied::Starting)?, now_s)?,
         };
         if checked.expires_s <= now_s {
             return Err(TokenError::Expired.into());
         }
         let directory = self.directory();
-        let user = directory.user(&checked.user).ok_or(Denied::NoUser)?;
+        let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
         if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
             return Err(TokenError::Expired.into());
         }
         Ok(checked.user)
     }
 
-    fn check_token(&self, token: &str, keys: &Arc<TokenKeys>, now_s: u64) -> Result<VerifiedToken, Denied> {
-        let claims = keys.read(token, now_s)?;
+    fn check_token(
+        &self,
+        token: &str,
+        keys: &Arc<TokenKeys>,
+        now_s: u64,
+    ) -> Result<VerifiedToken, AccessDenied> {
+        let claims = keys.verify_token(token, now_s)?;
         let directory = self.directory();
         let secrets = directory.secrets();
         // A cluster that was restored from a backup reuses the log indexes after the backup. A token of the previous
@@ -126,7 +131,7 @@ impl Access {
 
     /// Issues a token for a user, and returns it with its lifetime in seconds. `None` while the cluster has no secret.
     /// Tokens of the console can be renewed.
-    pub(super) fn issue(&self, user: &str, is_console: bool) -> Option<(String, u32)> {
+    pub(super) fn issue_token(&self, user: &str, is_console: bool) -> Option<(String, u32)> {
         let directory = self.directory();
         let known = directory.user(user)?;
         let lifetime_s = match is_console {
@@ -144,7 +149,7 @@ impl Access {
             user: user.to_owned(),
             expires_s: now_s() + u64::from(lifetime_s),
             created: known.created,
-            issued: self.state.applied().0,
+            issued: self.state.applied_index().0,
             cluster: Some(&*directory.secrets().cluster)
                 .filter(|name| !name.is_empty())
                 .map(Into::into),
@@ -163,20 +168,23 @@ impl Access {
         // Checks more than the signature: a former cluster's tokens may have been revoked by a restore.
         self.token_user(token).ok()?;
         let (keys, now_s) = (self.keys()?, now_s());
-        let claims = keys.read(token, now_s).ok()?;
-        if claims.console.is_some_and(|login| self.lock_logouts().has(login)) {
+        let claims = keys.verify_token(token, now_s).ok()?;
+        if claims
+            .console
+            .is_some_and(|login| self.lock_logouts().is_revoked(login))
+        {
             return None;
         }
         let directory = self.directory();
         let lifetime_s = self.settings.console_ttl_s;
-        let renewed = claims.renewed(directory.user(&claims.user)?, now_s, lifetime_s.into())?;
+        let renewed = claims.renewed_claims(directory.user(&claims.user)?, now_s, lifetime_s.into())?;
         Some((keys.sign(&renewed), lifetime_s))
     }
 
     /// The console session that a token belongs to, and the expiry of its last token as Unix time in seconds.
-    pub(super) fn console_login(&self, token: &str) -> Option<(u64, u64)> {
+    pub(super) fn console_session(&self, token: &str) -> Option<(u64, u64)> {
         let now_s = now_s();
-        let claims = self.keys()?.read(token, now_s).ok()?;
+        let claims = self.keys()?.verify_token(token, now_s).ok()?;
         // Another request may have renewed the token a moment ago.
         let until_s = claims
             .expires_s
@@ -188,7 +196,7 @@ impl Access {
     pub(in crate::service) fn record_logouts(&self, logins: &[(u64, u64)]) {
         let (mut ended, now_s) = (self.lock_logouts(), now_s());
         for (login, until_s) in logins {
-            ended.note(*login, *until_s, now_s);
+            ended.record_logout(*login, *until_s, now_s);
         }
     }
 
@@ -246,10 +254,10 @@ fn keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
         .chain(made.map(AsRef::as_ref))
         .chain(set);
     for secret in lasting.filter(|secret| *secret != signing) {
-        keys.accept(secret, u64::MAX);
+        keys.add_accepted_secret(secret, u64::MAX);
     }
     for former in &secrets.former {
-        keys.accept(&former.secret, former.until_s);
+        keys.add_accepted_secret(&former.secret, former.until_s);
     }
     Some(keys)
 }

@@ -57,14 +57,14 @@ pub struct NoRoleNotice {
 }
 
 /// Maximum number of administrators that are shown to a user without roles.
-const ADMINISTRATORS_NAMED_MAX: usize = 5;
+const LISTED_ADMINISTRATORS_MAX: usize = 5;
 
 impl Access {
     /// For a user without any role, returns the administrators to contact.
     pub fn no_role_notice(&self, who: &Identity) -> Option<NoRoleNotice> {
         let Identity::User(name) = who else { return None };
         let directory = self.directory();
-        if directory.roles_of(name).next().is_some() {
+        if directory.user_roles(name).next().is_some() {
             return None;
         }
         let company = directory.user(name).and_then(|user| user.company.as_ref());
@@ -72,7 +72,7 @@ impl Access {
         let administrators = administrators.filter(|name| directory.is_administrator(name));
         Some(NoRoleNotice {
             administrators: administrators
-                .take(ADMINISTRATORS_NAMED_MAX)
+                .take(LISTED_ADMINISTRATORS_MAX)
                 .map(str::to_owned)
                 .collect(),
             lacks_groups: company.is_some_and(|company| company.lacks_groups),
@@ -91,7 +91,7 @@ impl Access {
     pub(in crate::service) fn last_logins(&self, users: &[String]) -> LastLogins {
         let users: HashSet<&String> = users.iter().collect();
         let mut last = LastLogins::new();
-        for row in self.logins.of(LoginResult::LoggedIn).iter() {
+        for row in self.logins.lock_rows(LoginResult::LoggedIn).iter() {
             if users.contains(&row.user) {
                 let at_ms = last.entry(row.user.clone()).or_insert(row.at_ms);
                 *at_ms = row.at_ms.max(*at_ms);

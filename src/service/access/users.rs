@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use super::logins::LoginResult;
 use super::passwords::PasswordFingerprint;
-use super::{Access, Area, Credentials, Denied, Identity, tokens};
+use super::{Access, AccessDenied, ApiArea, Credentials, Identity, tokens};
 use domain::access::{Directory, PasswordHash};
 use engine::clock;
 use engine::error::{Error, Result};
 
 /// Sent in place of a token while applications need no login (nacos-protocol.md, "Authentication").
-const NO_TOKEN: &str = "AUTH_DISABLED";
+const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 /// Time for which clients keep the placeholder token, in seconds. It is short, so that they log in soon after logins
 /// become required.
-const NO_TOKEN_TTL_S: u32 = 600;
+const PLACEHOLDER_TOKEN_TTL_S: u32 = 600;
 
 /// How long a login waits for the data that the leader stores after the first start, and the polling interval.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(2);
@@ -46,33 +46,34 @@ impl Access {
         password: &str,
         from: IpAddr,
         strict: bool,
-    ) -> std::result::Result<LoginGrant, Denied> {
+    ) -> std::result::Result<LoginGrant, AccessDenied> {
         // The leader stores the first administrator and the secret for tokens soon after the first start, and a new secret
         // after a restore.
-        self.wait_briefly_for(|access| {
+        self.wait_for_bootstrap_condition(|access| {
             access.settings.first_administrator.is_none() || access.is_initialized()
         })
         .await;
         let known = match self.check_password(user, password, from).await {
             Ok(user) if strict && self.is_only_for_applications(&Identity::User(Arc::clone(&user))) => {
-                return Err(Denied::OnlyForApplications);
+                return Err(AccessDenied::OnlyForApplications);
             }
             Ok(user) => {
                 self.logins.record(LoginResult::LoggedIn, &user, from);
-                self.wait_briefly_for(|access| access.keys().is_some()).await;
-                self.issue(&user, strict).map(|token| (user, token))
+                self.wait_for_bootstrap_condition(|access| access.keys().is_some())
+                    .await;
+                self.issue_token(&user, strict).map(|token| (user, token))
             }
-            Err(denied) if strict || self.requires_auth(Area::Applications) => return Err(denied),
+            Err(denied) if strict || self.requires_auth(ApiArea::Applications) => return Err(denied),
             Err(_) => None,
         };
         let Some((user, (token, ttl_s))) = known else {
-            if strict || self.requires_auth(Area::Applications) {
-                return Err(Denied::Starting);
+            if strict || self.requires_auth(ApiArea::Applications) {
+                return Err(AccessDenied::Starting);
             }
             return Ok(LoginGrant {
                 user: user.to_owned(),
-                token: NO_TOKEN.to_owned(),
-                ttl_s: NO_TOKEN_TTL_S,
+                token: PLACEHOLDER_TOKEN.to_owned(),
+                ttl_s: PLACEHOLDER_TOKEN_TTL_S,
                 is_administrator: false,
             });
         };
@@ -85,7 +86,7 @@ impl Access {
     }
 
     /// Waits briefly for a condition to become true.
-    pub(super) async fn wait_briefly_for(&self, is_true: impl Fn(&Access) -> bool) {
+    pub(super) async fn wait_for_bootstrap_condition(&self, is_true: impl Fn(&Access) -> bool) {
         let until = clock::now() + BOOTSTRAP_WAIT;
         while !is_true(self) && clock::now() < until {
             tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
@@ -99,7 +100,7 @@ impl Access {
         user: &str,
         password: &str,
         from: IpAddr,
-    ) -> std::result::Result<Arc<str>, Denied> {
+    ) -> std::result::Result<Arc<str>, AccessDenied> {
         match self.authenticate_with_ldap(user, password, from).await {
             Some(checked) => checked,
             None => self.check_local_password(user, password, from).await,
@@ -111,9 +112,9 @@ impl Access {
         user: &str,
         password: &str,
         from: IpAddr,
-    ) -> std::result::Result<Arc<str>, Denied> {
+    ) -> std::result::Result<Arc<str>, AccessDenied> {
         let directory = self.directory();
-        let hash = password_of(&directory, user);
+        let hash = local_password_hash(&directory, user);
         if hash.is_none() && !directory.is_initialized() {
             // There is no password to guess yet, so the failure is not counted. Otherwise a script that waits for the
             // first login would be locked out.
@@ -128,14 +129,14 @@ impl Access {
         let mark = self.passwords.fingerprint(hash.as_ref(), password);
         if self.failures.is_blocked(from, user, &mark) {
             self.logins.record(LoginResult::LockedOut, user, from);
-            return Err(Denied::TooManyFailures);
+            return Err(AccessDenied::TooManyFailures);
         }
         if self.passwords.verify(hash.clone(), password).await {
             return self.require_unlocked(user);
         }
         // The user may have been created, or the password set, through another node a moment ago.
         self.catch_up().await;
-        let newer = password_of(&self.directory(), user);
+        let newer = local_password_hash(&self.directory(), user);
         if newer != hash && self.passwords.verify(newer, password).await {
             return self.require_unlocked(user);
         }
@@ -143,19 +144,24 @@ impl Access {
     }
 
     /// Counts and logs a wrong password.
-    pub(super) fn record_failed_login(&self, user: &str, mark: PasswordFingerprint, from: IpAddr) -> Denied {
+    pub(super) fn record_failed_login(
+        &self,
+        user: &str,
+        mark: PasswordFingerprint,
+        from: IpAddr,
+    ) -> AccessDenied {
         self.failures.record(from, user, mark);
         self.logins.record(LoginResult::Refused, user, from);
         tracing::warn!(target: "rnacos::audit", %user, %from, "login failed");
-        Denied::NoUser
+        AccessDenied::NoUser
     }
 
     /// Checks that a user who has just authenticated is not locked. The lock is not revealed to callers without the
     /// correct password.
-    fn require_unlocked(&self, user: &str) -> std::result::Result<Arc<str>, Denied> {
+    fn require_unlocked(&self, user: &str) -> std::result::Result<Arc<str>, AccessDenied> {
         let is_locked = self.directory().user(user).is_some_and(|user| user.locked);
         if is_locked {
-            Err(Denied::Locked)
+            Err(AccessDenied::Locked)
         } else {
             Ok(user.into())
         }
@@ -188,7 +194,7 @@ impl Access {
     pub async fn confirm_password(&self, user: &str, password: &str, from: IpAddr) -> Result<()> {
         match self.check_password(user, password, from).await {
             Ok(_) => Ok(()),
-            Err(Denied::NoUser) => Err(Error::Invalid("the current password is incorrect".to_owned())),
+            Err(AccessDenied::NoUser) => Err(Error::Invalid("the current password is incorrect".to_owned())),
             Err(denied) => Err(denied.into()),
         }
     }
@@ -208,7 +214,7 @@ impl<'a> Credentials<'a> {
 }
 
 /// The hash of a local password. External users have none.
-pub(super) fn password_of(directory: &Directory, user: &str) -> Option<PasswordHash> {
+pub(super) fn local_password_hash(directory: &Directory, user: &str) -> Option<PasswordHash> {
     let user = directory.user(user)?;
     user.company.is_none().then(|| user.password.clone())
 }

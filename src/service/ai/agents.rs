@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::store::{Document, Store, check_version, rejection, retry_on_conflict};
+use super::store::{Document, Store, ai_rejection_error, check_version, retry_on_conflict};
 use crate::service::base::caller::Caller;
 use crate::service::naming::ServiceName;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::agent::{self, InvalidAgentCard, Summary};
-use domain::ai::{Object, name_in_service, text};
-use domain::config::batch::Expected;
+use domain::ai::{Object, name_from_service_name, string_field};
+use domain::config::batch::StepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
@@ -35,16 +35,16 @@ pub struct AgentRelease {
     pub is_by_client: bool,
 }
 
-fn bad_card(error: &InvalidAgentCard) -> Error {
+fn invalid_card_error(error: &InvalidAgentCard) -> Error {
     Error::Invalid(error.to_string())
 }
 
 fn agent_not_found(name: &str) -> Error {
-    rejection(AiRejection::NoAgent, format!("agent {name} not found"))
+    ai_rejection_error(AiRejection::NoAgent, format!("agent {name} not found"))
 }
 
 fn version_not_found(name: &str, version: &str) -> Error {
-    rejection(
+    ai_rejection_error(
         AiRejection::NoAgentVersion,
         format!("agent {name} has no version {version}"),
     )
@@ -63,17 +63,17 @@ impl Agents {
     /// The card is invalid, or an operator creates an agent that already exists; otherwise as for any release.
     pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
         let card = &self.validated_card(new, caller)?;
-        let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
+        let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
         retry_on_conflict(|| async move {
             let release = match self.agent_summary(&new.namespace, name) {
                 Some(_) if !new.is_by_client => {
                     let text = format!("agent {name} already exists: update it instead");
-                    return Err(rejection(AiRejection::Exists, text));
+                    return Err(ai_rejection_error(AiRejection::Exists, text));
                 }
                 Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
-                known => self.plan(new, card, known, caller)?,
+                known => self.plan_release(new, card, known, caller)?,
             };
-            self.store.releases.make(caller, release).await
+            self.store.releases.execute(caller, release).await
         })
         .await
     }
@@ -82,9 +82,9 @@ impl Agents {
     ///
     /// # Errors
     /// The agent does not exist, or the version exists with different content; otherwise as [`Agents::release`].
-    pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+    pub async fn update(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
         let card = &self.validated_card(new, caller)?;
-        let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
+        let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
         retry_on_conflict(|| async move {
             let known = self
                 .agent_summary(&new.namespace, name)
@@ -93,27 +93,27 @@ impl Agents {
                 && card.iter().any(|(field, value)| stored.get(field) != Some(value))
             {
                 let text = format!("agent {name} already has version {version} with different content");
-                return Err(rejection(AiRejection::AgentVersionExists, text));
+                return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
             }
-            let release = self.plan(new, card, Some(known), caller)?;
-            self.store.releases.make(caller, release).await
+            let release = self.plan_release(new, card, Some(known), caller)?;
+            self.store.releases.execute(caller, release).await
         })
         .await
     }
 
     /// Validates the card and returns it in both formats.
     fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
-        self.store.allow_change(
+        self.store.check_write_permission(
             caller,
             &new.namespace,
-            text(&new.card, "name").unwrap_or_default(),
+            string_field(&new.card, "name").unwrap_or_default(),
         )?;
-        let card = agent::complete(new.card.clone()).map_err(|error| bad_card(&error))?;
-        check_version(text(&card, "version").unwrap_or_default())?;
+        let card = agent::normalize_card(new.card.clone()).map_err(|error| invalid_card_error(&error))?;
+        check_version(string_field(&card, "version").unwrap_or_default())?;
         Ok(card)
     }
 
-    fn plan(
+    fn plan_release(
         &self,
         release: &AgentRelease,
         card: &Object,
@@ -121,9 +121,9 @@ impl Agents {
         caller: &Caller,
     ) -> Result<Release> {
         let namespace = &release.namespace;
-        let expected = known
-            .as_ref()
-            .map_or(Expected::Nothing, |(entry, _)| Expected::Content(entry.md5));
+        let expected = known.as_ref().map_or(StepPrecondition::Nothing, |(entry, _)| {
+            StepPrecondition::Content(entry.md5)
+        });
         let mut summary = known.map(|(_, summary)| summary).unwrap_or_default();
         let before = summary.registration_type().unwrap_or("SERVICE").to_owned();
         let registration_type = match release.registration_type.trim() {
@@ -137,27 +137,31 @@ impl Agents {
             }
         };
         let (name, version) = ["name", "version"]
-            .map(|field| text(card, field).unwrap_or_default())
+            .map(|field| string_field(card, field).unwrap_or_default())
             .into();
-        if self.is_card_of_another(namespace, name, version) {
+        if self.is_card_of_another_agent(namespace, name, version) {
             let text = format!(
                 "the card of another agent is already stored as {name}-{version}: choose a different version"
             );
-            return Err(rejection(AiRejection::AgentVersionExists, text));
+            return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
         }
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
-        let mut changes = Release::of_ai(namespace, name);
+        let mut changes = Release::for_ai_entry(namespace, name);
         let card = Document {
-            key: ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version)),
+            key: ConfigKey::new(
+                namespace,
+                agent::AGENT_CARD_GROUP,
+                &agent::card_data_id(name, version),
+            ),
             content: Value::Object(stored).to_string(),
             name,
             tags: agent::CARD_TAG.to_owned(),
-            expected: Expected::Anything,
+            expected: StepPrecondition::Anything,
         };
-        self.store.publish(&mut changes, card, caller)?;
-        self.store.publish(
+        self.store.add_publish_step(&mut changes, card, caller)?;
+        self.store.add_publish_step(
             &mut changes,
             summary_document(namespace, name, &summary, expected),
             caller,
@@ -166,7 +170,11 @@ impl Agents {
     }
 
     fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, Summary)> {
-        let key = ConfigKey::new(namespace, agent::AGENTS, &agent::encode(name));
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_SUMMARY_GROUP,
+            &agent::encode_agent_name(name),
+        );
         let entry = self.store.configs.state.get(&key)?;
         let summary = Summary::read(&entry.content)?;
         Some((entry, summary))
@@ -174,22 +182,30 @@ impl Agents {
 
     /// Whether the config for this version belongs to another agent. Version `b-1` of `a` and version `1` of `a-b` have
     /// the same Data ID.
-    fn is_card_of_another(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
-        let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
+    fn is_card_of_another_agent(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_CARD_GROUP,
+            &agent::card_data_id(name, version),
+        );
         let entry = self.store.configs.state.get(&key);
         let card = entry.and_then(|entry| serde_json::from_slice::<Object>(&entry.content).ok());
         card.is_some_and(|card| {
-            let owner = text(&card, "name").zip(text(&card, "version"));
+            let owner = string_field(&card, "name").zip(string_field(&card, "version"));
             owner.is_some_and(|(owner, version)| {
-                owner != name && agent::card_id(owner, version) == key.data_id()
+                owner != name && agent::card_data_id(owner, version) == key.data_id()
             })
         })
     }
 
     fn stored_card(&self, namespace: &NamespaceId, name: &str, version: &str) -> Result<Object> {
-        let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_CARD_GROUP,
+            &agent::card_data_id(name, version),
+        );
         let entry = self.store.configs.state.get(&key);
-        let entry = entry.filter(|_| !self.is_card_of_another(namespace, name, version));
+        let entry = entry.filter(|_| !self.is_card_of_another_agent(namespace, name, version));
         let entry = entry.ok_or_else(|| version_not_found(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
             Error::Internal(format!(
@@ -212,7 +228,7 @@ impl Agents {
         registration_type: Option<&str>,
         caller: &Caller,
     ) -> Result<Object> {
-        self.store.allow_read(caller, namespace, name)?;
+        self.store.check_read_permission(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
             .ok_or_else(|| agent_not_found(name))?;
@@ -221,12 +237,14 @@ impl Agents {
             .or(summary.latest())
             .ok_or_else(|| version_not_found(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
-        let stored_type = text(&stored, "registrationType").unwrap_or("SERVICE").to_owned();
+        let stored_type = string_field(&stored, "registrationType")
+            .unwrap_or("SERVICE")
+            .to_owned();
         // Nacos servers store a card in only one format.
-        let mut card = agent::complete(stored).map_err(|error| Error::Internal(error.to_string()))?;
+        let mut card = agent::normalize_card(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
-            let service = self.service(namespace, name, version, Action::Read, caller)?;
+            let service = self.endpoint_service(namespace, name, version, Action::Read, caller)?;
             let filter = Filter {
                 healthy_only: true,
                 ..Filter::default()
@@ -260,7 +278,7 @@ impl Agents {
         page: PageRequest,
     ) -> Page<Object> {
         let query = Query {
-            group: Pattern::Exact(agent::AGENTS.into()),
+            group: Pattern::Exact(agent::AGENT_SUMMARY_GROUP.into()),
             ..Query::all(namespace.clone())
         };
         let mut found = Vec::new();
@@ -270,9 +288,10 @@ impl Agents {
             .for_each(&query, &VisibilityFilter::everything(), |entry| {
                 let summary = Summary::read(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
-                found.extend(
-                    summary.filter(|summary| visible.shows(&Resource::ai(namespace, Some(summary.name())))),
-                );
+                found
+                    .extend(summary.filter(|summary| {
+                        visible.is_visible(&Resource::ai(namespace, Some(summary.name())))
+                    }));
             });
         found.sort_by(|one, other| one.name().cmp(other.name()));
         let total = found.len();
@@ -285,7 +304,7 @@ impl Agents {
     /// # Errors
     /// There is no such agent.
     pub fn versions(&self, namespace: &NamespaceId, name: &str, caller: &Caller) -> Result<Value> {
-        self.store.allow_read(caller, namespace, name)?;
+        self.store.check_read_permission(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
             .ok_or_else(|| agent_not_found(name))?;
@@ -303,31 +322,36 @@ impl Agents {
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
-        self.store.allow_change(caller, namespace, name)?;
+        self.store.check_write_permission(caller, namespace, name)?;
         retry_on_conflict(|| async move {
-            let mut release = Release::of_ai(namespace, name);
+            let mut release = Release::for_ai_entry(namespace, name);
             if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
                 let all = || summary.versions().map(str::to_owned).collect();
                 for version in version.map_or_else(all, |version| vec![version.to_owned()]) {
                     summary.remove(&version);
-                    if !self.is_card_of_another(namespace, name, &version) {
-                        let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, &version));
-                        self.store.remove(&mut release, key, Expected::Anything, caller);
+                    if !self.is_card_of_another_agent(namespace, name, &version) {
+                        let key = ConfigKey::new(
+                            namespace,
+                            agent::AGENT_CARD_GROUP,
+                            &agent::card_data_id(name, &version),
+                        );
+                        self.store
+                            .add_removal_step(&mut release, key, StepPrecondition::Anything, caller);
                     }
                 }
-                let expected = Expected::Content(entry.md5);
+                let expected = StepPrecondition::Content(entry.md5);
                 if summary.versions().next().is_none() {
                     self.store
-                        .remove(&mut release, entry.key.clone(), expected, caller);
+                        .add_removal_step(&mut release, entry.key.clone(), expected, caller);
                 } else {
-                    self.store.publish(
+                    self.store.add_publish_step(
                         &mut release,
                         summary_document(namespace, name, &summary, expected),
                         caller,
                     )?;
                 }
             }
-            self.store.delete(release, caller).await
+            self.store.commit_deletion(release, caller).await
         })
         .await
     }
@@ -337,7 +361,7 @@ impl Agents {
     /// # Errors
     /// A name is invalid, or colons in the version produce the service name of another agent and the caller has no
     /// permission for that service.
-    pub fn service(
+    pub fn endpoint_service(
         &self,
         namespace: &NamespaceId,
         name: &str,
@@ -345,18 +369,18 @@ impl Agents {
         action: Action,
         caller: &Caller,
     ) -> Result<ServiceKey> {
-        agent::check_name(name).map_err(|error| bad_card(&error))?;
+        agent::check_name(name).map_err(|error| invalid_card_error(&error))?;
         check_version(version)?;
         let service = ServiceName {
             namespace: Some(namespace.as_str()),
-            group: Some(agent::ENDPOINTS),
+            group: Some(agent::AGENT_ENDPOINT_GROUP),
             service: Some(&agent::service_name(name, version)),
         }
         .key()?;
-        if name_in_service(service.name()) != Some(&agent::encode(name)) {
+        if name_from_service_name(service.name()) != Some(&agent::encode_agent_name(name)) {
             self.store
                 .releases
-                .allow(caller, Resource::service(&service), action)?;
+                .check_permission(caller, Resource::service(&service), action)?;
         }
         Ok(service)
     }
@@ -366,10 +390,14 @@ fn summary_document<'a>(
     namespace: &NamespaceId,
     name: &'a str,
     summary: &Summary,
-    expected: Expected,
+    expected: StepPrecondition,
 ) -> Document<'a> {
     Document {
-        key: ConfigKey::new(namespace, agent::AGENTS, &agent::encode(name)),
+        key: ConfigKey::new(
+            namespace,
+            agent::AGENT_SUMMARY_GROUP,
+            &agent::encode_agent_name(name),
+        ),
         content: summary.write(),
         name,
         tags: agent::AGENT_TAG.to_owned(),

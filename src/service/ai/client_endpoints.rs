@@ -11,8 +11,8 @@ use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
 /// Instance metadata keys for the ID of the client that sends the heartbeats, and for the name of the MCP server.
-pub(super) const CLIENT: &str = "__nacos.ai.client__";
-pub(super) const SERVER: &str = "__nacos.ai.mcp.name__";
+pub(super) const CLIENT_ID_METADATA_KEY: &str = "__nacos.ai.client__";
+pub(super) const SERVER_NAME_METADATA_KEY: &str = "__nacos.ai.mcp.name__";
 
 /// Interval at which the instances are rescanned.
 const RESCAN_INTERVAL_MS: u64 = 2_000;
@@ -48,13 +48,13 @@ impl ClientEndpointCache {
         } else {
             UNKNOWN_CLIENT_RESCAN_MS
         };
-        let begun = clock::now();
+        let started = clock::now();
         let is_due = seen.read.is_none_or(|(at, took)| {
-            begun.duration_since(at) >= Duration::from_millis(pause).max(took * SCAN_INTERVAL_FACTOR)
+            started.duration_since(at) >= Duration::from_millis(pause).max(took * SCAN_INTERVAL_FACTOR)
         });
         if is_due {
-            seen.places = read(registry);
-            seen.read = Some((begun, clock::now().duration_since(begun)));
+            seen.places = scan_endpoints(registry);
+            seen.read = Some((started, clock::now().duration_since(started)));
         }
         seen.places.get(client).cloned().unwrap_or_default()
     }
@@ -83,12 +83,15 @@ impl ClientEndpointCache {
     }
 }
 
-fn read(registry: &ServiceRegistry) -> HashMap<Box<str>, Vec<ClientEndpoint>> {
+fn scan_endpoints(registry: &ServiceRegistry) -> HashMap<Box<str>, Vec<ClientEndpoint>> {
     let mut places: HashMap<Box<str>, Vec<ClientEndpoint>> = HashMap::new();
     registry.scan_all(|registry, service| {
         for (endpoint, seen) in registry.instances(service) {
             let metadata = &seen.instance.metadata;
-            if let (Some(client), Some(server)) = (metadata.get(CLIENT), metadata.get(SERVER)) {
+            if let (Some(client), Some(server)) = (
+                metadata.get(CLIENT_ID_METADATA_KEY),
+                metadata.get(SERVER_NAME_METADATA_KEY),
+            ) {
                 let place = ClientEndpoint {
                     server: server.into(),
                     service: service.clone(),

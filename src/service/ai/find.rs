@@ -4,10 +4,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::AiRegistry;
-use crate::service::search::SearchText;
+use crate::service::search::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
 use domain::ai::resource::Kind;
-use domain::ai::{Object, mcp, text};
+use domain::ai::{Object, mcp, string_field};
 use domain::config::Pattern;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, PageRequest};
@@ -36,13 +36,13 @@ impl AiRegistry {
         &self,
         namespaces: &[NamespaceId],
         kinds: &[StoredKind],
-        name: &SearchText,
+        name: &SearchPattern,
         visible: &VisibilityFilter,
     ) -> Vec<AiSearchHit> {
         let mut found = Vec::new();
         for namespace in namespaces {
             let is_wanted =
-                |one: &str| name.matches(one) && visible.shows(&Resource::ai(namespace, Some(one)));
+                |one: &str| name.matches(one) && visible.is_visible(&Resource::ai(namespace, Some(one)));
             let entry = |kind, name: &str| AiSearchHit {
                 kind,
                 namespace_id: namespace.as_public_str().to_owned(),
@@ -53,20 +53,23 @@ impl AiRegistry {
                 is_off: false,
             };
             let summary = |kind, summary: &Object| {
-                let field = |name| text(summary, name).map(str::to_owned);
+                let field = |name| string_field(summary, name).map(str::to_owned);
                 AiSearchHit {
                     id: field("id").filter(|_| kind == StoredKind::McpServer),
                     version: field("latestPublishedVersion"),
                     description: field("description").unwrap_or_default(),
-                    is_off: summary.get(mcp::ENABLED) == Some(&Value::Bool(false)),
-                    ..entry(kind, text(summary, "name").unwrap_or_default())
+                    is_off: summary.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(false)),
+                    ..entry(kind, string_field(summary, "name").unwrap_or_default())
                 }
             };
             if kinds.contains(&StoredKind::McpServer) {
-                let names = self.mcp.index.matching(namespace, &Pattern::blur(""));
+                let names = self.mcp.index.find_matching(namespace, &Pattern::blur(""));
                 let wanted = names.iter().filter(|(name, _)| is_wanted(name));
-                let known =
-                    wanted.filter_map(|(_, data_id)| self.mcp.index.with_id(namespace, mcp::id_of(data_id)?));
+                let known = wanted.filter_map(|(_, data_id)| {
+                    self.mcp
+                        .index
+                        .find_by_id(namespace, mcp::parse_summary_data_id(data_id)?)
+                });
                 found.extend(known.map(|known| summary(StoredKind::McpServer, &known.summary.0)));
             }
             if kinds.contains(&StoredKind::Agent) {
@@ -80,7 +83,7 @@ impl AiRegistry {
                     .items;
                 let wanted = agents
                     .iter()
-                    .filter(|agent| text(agent, "name").is_some_and(is_wanted));
+                    .filter(|agent| string_field(agent, "name").is_some_and(is_wanted));
                 found.extend(wanted.map(|agent| summary(StoredKind::Agent, agent)));
             }
             for kind in Kind::ALL

@@ -5,31 +5,31 @@
 //! the receiving node finds it. The node scans its registry, which contains the instances of all nodes, at most every
 //! two seconds.
 
-use super::client_endpoints::{CLIENT, ClientEndpoint, SERVER};
+use super::client_endpoints::{CLIENT_ID_METADATA_KEY, ClientEndpoint, SERVER_NAME_METADATA_KEY};
 use super::mcp::McpServers;
-use super::store::rejection;
+use super::store::ai_rejection_error;
 use crate::service::base::caller::Caller;
 use crate::service::naming::{Deregistration, NewInstance};
 use domain::access::{Action, Resource};
-use domain::ai::mcp::INSTANCE_VERSION;
+use domain::ai::mcp::INSTANCE_VERSION_KEY;
 use domain::model::NamespaceId;
 use domain::model::address;
 use domain::naming::{Kind, preserved};
 use engine::error::{AiRejection, Error, Result};
 
 /// Interval at which clients are asked to send heartbeats, in milliseconds.
-pub const HEARTBEAT_MS: u64 = 5_000;
+pub const HEARTBEAT_INTERVAL_MS: u64 = 5_000;
 /// Time without a heartbeat after which the endpoints are no longer returned, in milliseconds.
-pub const UNHEALTHY_MS: u64 = 15_000;
+pub const UNHEALTHY_TIMEOUT_MS: u64 = 15_000;
 /// Time without a heartbeat after which the endpoints are removed, in milliseconds.
-pub const EXPIRE_MS: u64 = 30_000;
+pub const EXPIRY_TIMEOUT_MS: u64 = 30_000;
 
 /// Maximum length of a client ID.
-const ID_MAX: usize = 256;
+const CLIENT_ID_LENGTH_MAX: usize = 256;
 
 /// An endpoint at which a client serves an MCP server.
 #[derive(Clone, Debug)]
-pub struct Registration {
+pub struct McpEndpointRegistration {
     /// Namespace of the server.
     pub namespace: NamespaceId,
     /// Name of the server.
@@ -49,11 +49,11 @@ pub struct Registration {
 pub fn validate_client_id(id: Option<&str>) -> Result<&str> {
     let is_right = |id: &&str| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b':' | b'-');
-        !id.is_empty() && id.len() <= ID_MAX && id.bytes().all(is_plain)
+        !id.is_empty() && id.len() <= CLIENT_ID_LENGTH_MAX && id.bytes().all(is_plain)
     };
     id.filter(is_right).ok_or_else(|| {
         Error::Invalid(format!(
-            "the X-Nacos-Client-Id header must be 1 to {ID_MAX} characters long and contain only letters, digits and \
+            "the X-Nacos-Client-Id header must be 1 to {CLIENT_ID_LENGTH_MAX} characters long and contain only letters, digits and \
              . _ : -"
         ))
     })
@@ -67,28 +67,31 @@ impl McpServers {
     /// [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
     pub async fn register_endpoint(
         &self,
-        registration: &Registration,
+        registration: &McpEndpointRegistration,
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
         let (server, client) = (&*registration.server, &*registration.program);
         let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
-            (preserved::HEARTBEAT_TIMEOUT, UNHEALTHY_MS.to_string()),
-            (preserved::DELETE_TIMEOUT, EXPIRE_MS.to_string()),
+            (preserved::HEARTBEAT_TIMEOUT, UNHEALTHY_TIMEOUT_MS.to_string()),
+            (preserved::DELETE_TIMEOUT, EXPIRY_TIMEOUT_MS.to_string()),
         ];
         let times = times.iter().map(|(name, ms)| (*name, ms.as_str()));
-        let version = version.map(|version| (INSTANCE_VERSION, version));
+        let version = version.map(|version| (INSTANCE_VERSION_KEY, version));
         let new = NewInstance {
             ip: registration.address.as_str().into(),
             port: registration.port,
             metadata: times
-                .chain([(CLIENT, client), (SERVER, server)])
+                .chain([
+                    (CLIENT_ID_METADATA_KEY, client),
+                    (SERVER_NAME_METADATA_KEY, server),
+                ])
                 .chain(version)
                 .collect(),
             ..NewInstance::default()
         };
-        let (endpoint, instance) = new.check(self.store.registry.metadata_max())?;
+        let (endpoint, instance) = new.check(self.store.registry.metadata_length_max())?;
         let place = ClientEndpoint {
             server: server.into(),
             service: service.clone(),
@@ -107,9 +110,15 @@ impl McpServers {
     /// # Errors
     /// The client may not write the service; otherwise as
     /// [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
-    pub async fn deregister_endpoint(&self, registration: &Registration, caller: &Caller) -> Result<()> {
+    pub async fn deregister_endpoint(
+        &self,
+        registration: &McpEndpointRegistration,
+        caller: &Caller,
+    ) -> Result<()> {
         let server = Resource::ai(&registration.namespace, Some(&registration.server));
-        self.store.releases.allow(caller, server, Action::Write)?;
+        self.store
+            .releases
+            .check_permission(caller, server, Action::Write)?;
         let client = &registration.program;
         for place in self.programs.endpoints(&self.store.registry, client) {
             let is_it = *place.server == *registration.server
@@ -117,7 +126,8 @@ impl McpServers {
                 && address::same_host(&place.endpoint.ip, &registration.address)
                 && place.endpoint.port == registration.port;
             if is_it {
-                self.store.allow_service(caller, &place.service, Action::Write)?;
+                self.store
+                    .check_service_permission(caller, &place.service, Action::Write)?;
                 let leaving = Deregistration {
                     endpoint: place.endpoint.clone(),
                     kind: Some(Kind::Ephemeral),
@@ -141,7 +151,7 @@ impl McpServers {
         let mut places = self.programs.endpoints(&self.store.registry, client);
         places.retain(|place| {
             self.store
-                .allow_service(caller, &place.service, Action::Write)
+                .check_service_permission(caller, &place.service, Action::Write)
                 .is_ok()
         });
         let has_places = !places.is_empty();
@@ -157,7 +167,7 @@ impl McpServers {
         if has_places {
             self.programs.evict(client);
         }
-        Err(rejection(
+        Err(ai_rejection_error(
             AiRejection::NoClient,
             "no endpoints are registered for this client: register all of them again".to_owned(),
         ))
@@ -174,7 +184,7 @@ mod tests {
             validate_client_id(Some("10.0.0.1:a-b_C")).ok(),
             Some("10.0.0.1:a-b_C")
         );
-        let long = "x".repeat(ID_MAX + 1);
+        let long = "x".repeat(CLIENT_ID_LENGTH_MAX + 1);
         for wrong in [None, Some(""), Some("a b"), Some("ä"), Some(&*long)] {
             assert!(validate_client_id(wrong).is_err(), "{wrong:?}");
         }

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use domain::access::VisibilityFilter;
 use domain::ai::mcp::{self, Summary};
-use domain::config::batch::Expected;
+use domain::config::batch::StepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
@@ -17,7 +17,7 @@ const SUMMARY_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum number of deleted versions whose services await deletion. The services of additional versions are left in
 /// place.
-const DELETED_MAX: usize = 10_000;
+const DELETED_VERSIONS_MAX: usize = 10_000;
 
 /// A stored MCP server.
 pub(super) struct IndexedMcpServer {
@@ -27,11 +27,11 @@ pub(super) struct IndexedMcpServer {
 
 impl IndexedMcpServer {
     pub(super) fn id(&self) -> &str {
-        mcp::id_of(self.entry.key.data_id()).unwrap_or_default()
+        mcp::parse_summary_data_id(self.entry.key.data_id()).unwrap_or_default()
     }
 
-    pub(super) fn expected(&self) -> Expected {
-        Expected::Content(self.entry.md5)
+    pub(super) fn write_precondition(&self) -> StepPrecondition {
+        StepPrecondition::Content(self.entry.md5)
     }
 }
 
@@ -39,11 +39,11 @@ impl IndexedMcpServer {
 #[derive(Debug)]
 pub struct McpIndex {
     state: Arc<Reader>,
-    names: RwLock<Names>,
+    names: RwLock<McpNameIndex>,
 }
 
 #[derive(Debug, Default)]
-struct Names {
+struct McpNameIndex {
     /// Namespace, server name, and Data ID of its summary. If two servers have the same name, the first one wins.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
@@ -69,14 +69,16 @@ impl McpIndex {
         // Process versions first: the summary that contains their name may be deleted in the same batch.
         for event in events {
             if let Event::ConfigChanged { key, .. } = event
-                && key.group() == mcp::SERVERS
+                && key.group() == mcp::MCP_SERVER_GROUP
             {
                 self.reindex_version(key);
             }
         }
         for event in events {
             match event {
-                Event::ConfigChanged { key, .. } if key.group() == mcp::VERSIONS => self.reindex(key),
+                Event::ConfigChanged { key, .. } if key.group() == mcp::MCP_SUMMARY_GROUP => {
+                    self.reindex(key)
+                }
                 Event::Reloaded { .. } => self.reload(),
                 _ => {}
             }
@@ -84,26 +86,29 @@ impl McpIndex {
     }
 
     fn reload(&self) {
-        let mut names = Names {
+        let mut names = McpNameIndex {
             changes: self.change_count() + 1,
-            ..Names::default()
+            ..McpNameIndex::default()
         };
         // Namespaces that were never created can have configs too, and the state does not list them.
         for namespace in self.state.config_namespaces() {
             let query = Query {
-                group: Pattern::Exact(mcp::VERSIONS.into()),
+                group: Pattern::Exact(mcp::MCP_SUMMARY_GROUP.into()),
                 ..Query::all(namespace)
             };
             self.state
                 .for_each(&query, &VisibilityFilter::everything(), |entry| {
-                    names.set(&entry.key, name_of(&entry))
+                    names.set(&entry.key, server_name_from_summary(&entry))
                 });
         }
         *self.write() = names;
     }
 
     fn reindex(&self, key: &ConfigKey) {
-        let name = self.state.get(key).and_then(|entry| name_of(&entry));
+        let name = self
+            .state
+            .get(key)
+            .and_then(|entry| server_name_from_summary(&entry));
         self.write().set(key, name);
     }
 
@@ -111,8 +116,12 @@ impl McpIndex {
         let deleted = mcp::parse_version_data_id(key.data_id()).filter(|_| self.state.get(key).is_none());
         let mut names = self.write();
         names.changes += 1;
-        if let Some((id, version)) = deleted.filter(|_| names.deleted.len() < DELETED_MAX) {
-            let summary = ConfigKey::new(&key.namespace_id(), mcp::VERSIONS, &mcp::summary_id(id));
+        if let Some((id, version)) = deleted.filter(|_| names.deleted.len() < DELETED_VERSIONS_MAX) {
+            let summary = ConfigKey::new(
+                &key.namespace_id(),
+                mcp::MCP_SUMMARY_GROUP,
+                &mcp::summary_data_id(id),
+            );
             let name = names.by_key.get(&summary).cloned();
             names
                 .deleted
@@ -127,7 +136,10 @@ impl McpIndex {
 
     /// Calls `left` for each deleted version and collects the results. Versions for which it returns `None` are no
     /// longer tracked.
-    pub(super) fn deleted<T>(&self, left: impl Fn(&NamespaceId, &str, &str) -> Option<T>) -> Vec<T> {
+    pub(super) fn collect_deleted_versions<T>(
+        &self,
+        left: impl Fn(&NamespaceId, &str, &str) -> Option<T>,
+    ) -> Vec<T> {
         let mut deleted = std::mem::take(&mut self.write().deleted);
         let mut found = Vec::new();
         deleted.retain(|(namespace, name, version)| {
@@ -159,20 +171,24 @@ impl McpIndex {
     }
 
     /// The summary of the server with this ID.
-    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<IndexedMcpServer> {
-        self.summary(namespace, &mcp::summary_id(id))
+    pub(super) fn find_by_id(&self, namespace: &NamespaceId, id: &str) -> Option<IndexedMcpServer> {
+        self.summary(namespace, &mcp::summary_data_id(id))
     }
 
     fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<IndexedMcpServer> {
         let entry = self
             .state
-            .get(&ConfigKey::new(namespace, mcp::VERSIONS, data_id))?;
+            .get(&ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, data_id))?;
         let summary = Summary::read(&entry.content)?;
         Some(IndexedMcpServer { entry, summary })
     }
 
     /// Name and Data ID of each server in a namespace whose name matches, sorted by name.
-    pub(super) fn matching(&self, namespace: &NamespaceId, pattern: &Pattern) -> Vec<(Box<str>, Box<str>)> {
+    pub(super) fn find_matching(
+        &self,
+        namespace: &NamespaceId,
+        pattern: &Pattern,
+    ) -> Vec<(Box<str>, Box<str>)> {
         let names = self.read();
         let from = Bound::Included((namespace.clone(), Box::default(), Box::default()));
         let all = names.by_name.range((from, Bound::Unbounded));
@@ -184,16 +200,16 @@ impl McpIndex {
     }
 
     /// Ignores poisoning: no code panics while it holds the lock.
-    fn read(&self) -> RwLockReadGuard<'_, Names> {
+    fn read(&self) -> RwLockReadGuard<'_, McpNameIndex> {
         self.names.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Names> {
+    fn write(&self) -> RwLockWriteGuard<'_, McpNameIndex> {
         self.names.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Names {
+impl McpNameIndex {
     fn set(&mut self, key: &ConfigKey, name: Option<Box<str>>) {
         self.changes += 1;
         let place = |name: Box<str>| (key.namespace_id(), name, Box::from(key.data_id()));
@@ -208,8 +224,8 @@ impl Names {
 }
 
 /// The server name in a summary; `None` if the config is not a summary.
-fn name_of(entry: &Entry) -> Option<Box<str>> {
-    if entry.content.len() > SUMMARY_BYTES_MAX || mcp::id_of(entry.key.data_id()).is_none() {
+fn server_name_from_summary(entry: &Entry) -> Option<Box<str>> {
+    if entry.content.len() > SUMMARY_BYTES_MAX || mcp::parse_summary_data_id(entry.key.data_id()).is_none() {
         return None;
     }
     Summary::read(&entry.content).map(|summary| summary.name().into())

@@ -8,11 +8,11 @@ use serde_json::value::RawValue;
 
 use super::client_endpoints::ClientEndpointCache;
 use super::index::{IndexedMcpServer, McpIndex};
-use super::store::{Store, key_of, rejection};
+use super::store::{Store, ai_rejection_error, referenced_service_key};
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp::{self, ServiceRef, Summary};
-use domain::ai::{Object, text};
+use domain::ai::{Object, string_field};
 use domain::config::Pattern;
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
@@ -28,7 +28,7 @@ pub struct ServerJson {
 
 impl ServerJson {
     /// Total size of the embedded configs above which rendering takes too long for a runtime worker thread, in bytes.
-    const LARGE_BYTES: usize = 256 << 10;
+    const LARGE_THRESHOLD_BYTES: usize = 256 << 10;
 
     fn new(server: Object) -> ServerJson {
         let parts = Vec::new();
@@ -37,9 +37,9 @@ impl ServerJson {
 
     /// Returns the total size of the embedded configs, if it is large. The server must then be rendered as an expensive
     /// read, where blocking is allowed.
-    pub fn large_bytes(&self) -> Option<usize> {
+    pub fn size_if_large(&self) -> Option<usize> {
         let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
-        (bytes > Self::LARGE_BYTES).then_some(bytes)
+        (bytes > Self::LARGE_THRESHOLD_BYTES).then_some(bytes)
     }
 
     /// Renders the server as JSON.
@@ -50,7 +50,7 @@ impl ServerJson {
         let mut json = Value::Object(self.server).to_string();
         for (field, part) in self.parts {
             let value: &RawValue =
-                serde_json::from_slice(&part.content).map_err(|_| unreadable(&part.key))?;
+                serde_json::from_slice(&part.content).map_err(|_| unreadable_config_error(&part.key))?;
             json.pop();
             json.reserve_exact(field.len() + value.get().len() + 5);
             json.extend([",\"", field, "\":", value.get(), "}"]);
@@ -71,7 +71,7 @@ pub struct McpServers {
 
 /// The kind of client that reads a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Audience {
+pub enum McpClientKind {
     /// Operators, who also see drafts and offline versions.
     Operators,
     /// Nacos clients, which see published versions.
@@ -91,11 +91,11 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         name: &str,
-        audience: Audience,
+        audience: McpClientKind,
         caller: &Caller,
     ) -> Result<IndexedMcpServer> {
-        if audience != Audience::Registry {
-            self.store.allow_read(caller, namespace, name)?;
+        if audience != McpClientKind::Registry {
+            self.store.check_read_permission(caller, namespace, name)?;
             return self.require_server(namespace, name);
         }
         let known = self.index.find(namespace, name);
@@ -103,10 +103,13 @@ impl McpServers {
         known.ok_or_else(|| server_not_found(namespace, name))
     }
 
-    /// Whether the server with this summary is visible to [`Audience::Registry`].
+    /// Whether the server with this summary is visible to [`McpClientKind::Registry`].
     pub fn is_in_registry(&self, namespace: &NamespaceId, summary: &Object, caller: &Caller) -> bool {
-        let (name, is_public) = (text(summary, "name"), text(summary, "scope") == Some("PUBLIC"));
-        summary.get(mcp::ENABLED) != Some(&Value::Bool(false))
+        let (name, is_public) = (
+            string_field(summary, "name"),
+            string_field(summary, "scope") == Some("PUBLIC"),
+        );
+        summary.get(mcp::ENABLED_FIELD) != Some(&Value::Bool(false))
             && self
                 .store
                 .is_visible(caller, namespace, name.unwrap_or_default(), is_public)
@@ -120,15 +123,15 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         name: &str,
-        audience: Audience,
+        audience: McpClientKind,
         caller: &Caller,
     ) -> Result<Summary> {
         Ok(self.visible_server(namespace, name, audience, caller)?.summary)
     }
 
     /// The name of the server with this ID.
-    pub fn name(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
-        Some(self.index.with_id(namespace, id)?.summary.name().to_owned())
+    pub fn server_name_by_id(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
+        Some(self.index.find_by_id(namespace, id)?.summary.name().to_owned())
     }
 
     /// The JSON of a server with its tools and addresses. The version defaults to the latest or, for operators, falls
@@ -137,36 +140,42 @@ impl McpServers {
     /// # Errors
     /// As [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this node has not
     /// loaded all instances yet.
-    pub fn server(
+    pub fn server_json(
         &self,
         namespace: &NamespaceId,
         name: &str,
         version: Option<&str>,
-        audience: Audience,
+        audience: McpClientKind,
         caller: &Caller,
     ) -> Result<ServerJson> {
         let known = self.visible_server(namespace, name, audience, caller)?;
         let (id, summary) = (known.id(), &known.summary);
         let version = version.map(str::trim).filter(|version| !version.is_empty());
-        let draft = summary.draft().filter(|_| audience == Audience::Operators);
+        let draft = summary.draft().filter(|_| audience == McpClientKind::Operators);
         let version = version.or(summary.latest()).or(draft).unwrap_or("latest");
-        if audience != Audience::Operators && summary.hidden().any(|(hidden, _)| hidden == version) {
+        if audience != McpClientKind::Operators
+            && summary.hidden_versions().any(|(hidden, _)| hidden == version)
+        {
             return Err(version_not_found(name, version));
         }
-        let mut server = self.stored(namespace, name, id, version)?;
+        let mut server = self.stored_specification(namespace, name, id, version)?;
         let parts = [
-            ("toolSpec", server.remove("toolsDescriptionRef"), mcp::TOOLS),
+            (
+                "toolSpec",
+                server.remove("toolsDescriptionRef"),
+                mcp::MCP_TOOLS_GROUP,
+            ),
             (
                 "resourceSpec",
                 server.remove("resourceDescriptionRef"),
-                mcp::RESOURCES,
+                mcp::MCP_RESOURCES_GROUP,
             ),
         ];
         summary.add_response_fields(&mut server, id, namespace, version);
         if !mcp::is_local(&server) {
             let failed = RefCell::new(None);
             let (back, front) = mcp::addresses(&server, |service| {
-                let found = self.instances_of(service, namespace, name, caller);
+                let found = self.healthy_addresses(service, namespace, name, caller);
                 found
                     .map_err(|error| failed.replace(Some(error)))
                     .unwrap_or_default()
@@ -177,7 +186,7 @@ impl McpServers {
         }
         let mut json = ServerJson::new(server);
         // The format of the MCP Registry has neither tools nor resources.
-        for (field, data_id, group) in parts.into_iter().filter(|_| audience != Audience::Registry) {
+        for (field, data_id, group) in parts.into_iter().filter(|_| audience != McpClientKind::Registry) {
             let Some(Value::String(data_id)) = data_id else {
                 continue;
             };
@@ -188,7 +197,7 @@ impl McpServers {
                 && self
                     .store
                     .releases
-                    .allow(caller, Resource::config(&key), Action::Read)
+                    .check_permission(caller, Resource::config(&key), Action::Read)
                     .is_err()
             {
                 continue;
@@ -202,40 +211,46 @@ impl McpServers {
 
     /// Returns the stored specification of a version. If it was copied verbatim from another namespace, its references
     /// are rewritten to this namespace.
-    pub(super) fn stored(
+    pub(super) fn stored_specification(
         &self,
         namespace: &NamespaceId,
         name: &str,
         id: &str,
         version: &str,
     ) -> Result<Object> {
-        let key = ConfigKey::new(namespace, mcp::SERVERS, &mcp::server_id(id, version));
+        let key = ConfigKey::new(
+            namespace,
+            mcp::MCP_SERVER_GROUP,
+            &mcp::version_data_id(id, version),
+        );
         let stored = self
             .store
             .configs
             .state
             .get(&key)
             .ok_or_else(|| version_not_found(name, version))?;
-        let mut server: Object = serde_json::from_slice(&stored.content).map_err(|_| unreadable(&key))?;
+        let mut server: Object =
+            serde_json::from_slice(&stored.content).map_err(|_| unreadable_config_error(&key))?;
         // A server stored before 0.4 has its direct address only in the service of the original namespace, so rewriting
         // the references of a copied server would lose the address.
-        let service = mcp::service_of(&server).and_then(|service| key_of(&service).ok());
+        let service =
+            mcp::backend_service_ref(&server).and_then(|service| referenced_service_key(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);
         if mcp::direct_address(&server).is_some()
             || !elsewhere.is_some_and(|service| self.is_auto_created(&service))
         {
-            mcp::move_to(&mut server, None, namespace);
+            mcp::relocate_specification(&mut server, None, namespace);
         }
         Ok(server)
     }
 
     /// Whether the registry created this service for a direct address.
     pub(super) fn is_auto_created(&self, service: &ServiceKey) -> bool {
-        self.metadata(service, mcp::SERVICE_MARK)
+        self.service_metadata_value(service, mcp::GENERATED_SERVICE_METADATA_KEY)
             .is_some_and(|mark| mark == "true")
     }
 
-    pub(super) fn metadata(&self, service: &ServiceKey, name: &str) -> Option<String> {
+    pub(super) fn service_metadata_value(&self, service: &ServiceKey, name: &str) -> Option<String> {
         Some(
             self.store
                 .registry
@@ -248,7 +263,7 @@ impl McpServers {
     }
 
     /// Addresses of the healthy instances of a service that the server `name` refers to, sorted.
-    fn instances_of(
+    fn healthy_addresses(
         &self,
         service: &ServiceRef,
         namespace: &NamespaceId,
@@ -256,11 +271,17 @@ impl McpServers {
         caller: &Caller,
     ) -> Result<Vec<mcp::Address>> {
         // An invalid service name refers to nothing. Edited configs and those written by rnacos 0.3 can contain one.
-        let Ok(service) = key_of(service) else {
+        let Ok(service) = referenced_service_key(service) else {
             return Ok(Vec::new());
         };
-        let is_own = service.namespace_id() == *namespace && mcp::owner_of(&service).as_deref() == Some(name);
-        if !is_own && self.store.allow_service(caller, &service, Action::Read).is_err() {
+        let is_own = service.namespace_id() == *namespace
+            && mcp::owning_server_name(&service).as_deref() == Some(name);
+        if !is_own
+            && self
+                .store
+                .check_service_permission(caller, &service, Action::Read)
+                .is_err()
+        {
             return Ok(Vec::new());
         }
         let filter = Filter {
@@ -281,12 +302,19 @@ impl McpServers {
         visible: &VisibilityFilter,
         page: PageRequest,
     ) -> Page<Object> {
-        let mut names = self.index.matching(namespace, pattern);
-        names.retain(|(name, _)| visible.shows(&Resource::ai(namespace, Some(name))));
+        let mut names = self.index.find_matching(namespace, pattern);
+        names.retain(|(name, _)| visible.is_visible(&Resource::ai(namespace, Some(name))));
         let total = names.len();
         let items = names.into_iter().skip(page.offset()).take(page.size);
-        let items = items.filter_map(|(_, data_id)| self.index.with_id(namespace, mcp::id_of(&data_id)?));
-        Page::new(page, total, items.map(|known| known.summary.listed()).collect())
+        let items = items.filter_map(|(_, data_id)| {
+            self.index
+                .find_by_id(namespace, mcp::parse_summary_data_id(&data_id)?)
+        });
+        Page::new(
+            page,
+            total,
+            items.map(|known| known.summary.into_list_item()).collect(),
+        )
     }
 
     /// The service in which providers of this version register.
@@ -303,14 +331,15 @@ impl McpServers {
     ) -> Result<ServiceKey> {
         self.store
             .releases
-            .allow(caller, Resource::ai(namespace, Some(name)), Action::Write)?;
+            .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Write)?;
         let known = self.require_server(namespace, name)?;
-        let service = self.service(
+        let service = self.version_service(
             namespace,
             &known,
             version.or(known.summary.latest()).unwrap_or_default(),
         )?;
-        self.store.allow_service(caller, &service, Action::Write)?;
+        self.store
+            .check_service_permission(caller, &service, Action::Write)?;
         Ok(service)
     }
 
@@ -318,42 +347,45 @@ impl McpServers {
     ///
     /// # Errors
     /// There is no such server.
-    pub fn services(&self, namespace: &NamespaceId, name: &str) -> Result<Vec<ServiceKey>> {
+    pub fn registration_services(&self, namespace: &NamespaceId, name: &str) -> Result<Vec<ServiceKey>> {
         let known = self.require_server(namespace, name)?;
-        let versions = known.summary.states();
+        let versions = known.summary.version_states();
         Ok(versions
-            .filter_map(|(version, _)| self.service(namespace, &known, version).ok())
+            .filter_map(|(version, _)| self.version_service(namespace, &known, version).ok())
             .collect())
     }
 
-    fn service(
+    fn version_service(
         &self,
         namespace: &NamespaceId,
         known: &IndexedMcpServer,
         version: &str,
     ) -> Result<ServiceKey> {
         let name = known.summary.name();
-        let service = mcp::service_of(&self.stored(namespace, name, known.id(), version)?);
-        key_of(&service.ok_or_else(|| Error::Invalid(format!("MCP server {name} has no endpoint")))?)
+        let service =
+            mcp::backend_service_ref(&self.stored_specification(namespace, name, known.id(), version)?);
+        referenced_service_key(
+            &service.ok_or_else(|| Error::Invalid(format!("MCP server {name} has no endpoint")))?,
+        )
     }
 }
 
 pub(super) fn server_not_found(namespace: &NamespaceId, name: &str) -> Error {
     let namespace = namespace.as_public_str();
-    rejection(
+    ai_rejection_error(
         AiRejection::NoServer,
         format!("MCP server {name} not found in namespace {namespace}"),
     )
 }
 
 pub(super) fn version_not_found(name: &str, version: &str) -> Error {
-    rejection(
+    ai_rejection_error(
         AiRejection::NoServerVersion,
         format!("MCP server {name} has no version {version}"),
     )
 }
 
-fn unreadable(key: &ConfigKey) -> Error {
+fn unreadable_config_error(key: &ConfigKey) -> Error {
     Error::Internal(format!(
         "config {} in group {} belongs to the AI registry but is not valid JSON: it was edited directly",
         key.data_id(),

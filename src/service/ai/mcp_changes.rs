@@ -5,20 +5,20 @@ use serde_json::value::RawValue;
 
 use super::index::IndexedMcpServer;
 use super::mcp::{McpServers, server_not_found, version_not_found};
-use super::store::{Document, check_version, key_of, rejection, retry_on_conflict};
+use super::store::{Document, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, Summary, VersionTransition};
 use domain::ai::resource::State;
-use domain::ai::{Object, text, version};
-use domain::config::batch::Expected;
+use domain::ai::{Object, string_field, version};
+use domain::config::batch::StepPrecondition;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
 use engine::error::{AiRejection, Error, Result};
 
 /// Maximum length of the name of a server, in characters.
-const NAME_MAX: usize = 255;
+const SERVER_NAME_LENGTH_MAX: usize = 255;
 
 /// A server version as submitted by a client.
 #[derive(Clone, Debug)]
@@ -66,16 +66,17 @@ impl McpServers {
         how: McpReleaseMode,
         caller: &Caller,
     ) -> Result<(Object, ReleaseResult)> {
-        let name = text(&new.server, "name").ok_or(Error::missing("serverSpecification.name"))?;
-        self.store.allow_change(caller, &new.namespace, name)?;
-        if name.chars().count() > NAME_MAX || name.chars().any(char::is_control) {
+        let name =
+            string_field(&new.server, "name").ok_or(Error::missing_parameter("serverSpecification.name"))?;
+        self.store.check_write_permission(caller, &new.namespace, name)?;
+        if name.chars().count() > SERVER_NAME_LENGTH_MAX || name.chars().any(char::is_control) {
             return Err(Error::Invalid(format!(
-                "serverSpecification.name must be 1 to {NAME_MAX} printable characters"
+                "serverSpecification.name must be 1 to {SERVER_NAME_LENGTH_MAX} printable characters"
             )));
         }
         let (server, released) = retry_on_conflict(|| async move {
-            let (server, release) = self.plan(new, name, how, caller)?;
-            Ok((server, self.store.releases.make(caller, release).await?))
+            let (server, release) = self.plan_release(new, name, how, caller)?;
+            Ok((server, self.store.releases.execute(caller, release).await?))
         })
         .await?;
         if caller.routing.is_immediate() {
@@ -85,18 +86,19 @@ impl McpServers {
         Ok((server, released))
     }
 
-    fn plan(
+    fn plan_release(
         &self,
         new: &McpRelease,
         name: &str,
         how: McpReleaseMode,
         caller: &Caller,
     ) -> Result<(Object, Release)> {
-        let (namespace, now_ms, given_id) = (&new.namespace, clock::wall_ms(), text(&new.server, "id"));
+        let (namespace, now_ms, given_id) =
+            (&new.namespace, clock::wall_ms(), string_field(&new.server, "id"));
         let mut known = self.index.find(namespace, name);
         if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
             // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
-            known = self.index.with_id(namespace, id);
+            known = self.index.find_by_id(namespace, id);
             if known.is_some() && caller.routing.proposal.is_some() {
                 return Err(Error::Invalid(
                     "a proposal cannot rename an MCP server: propose creating a new one and deleting the old one"
@@ -107,7 +109,9 @@ impl McpServers {
                 namespace,
                 Some(known.as_ref().map_or(name, |it| it.summary.name())),
             );
-            self.store.releases.allow(caller, before, Action::Write)?;
+            self.store
+                .releases
+                .check_permission(caller, before, Action::Write)?;
         }
         let id = match &known {
             Some(known) => known.id().to_owned(),
@@ -115,22 +119,23 @@ impl McpServers {
         };
         let expected = known
             .as_ref()
-            .map_or(Expected::Nothing, IndexedMcpServer::expected);
+            .map_or(StepPrecondition::Nothing, IndexedMcpServer::write_precondition);
         let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
-        if matches!(how, McpReleaseMode::Draft { .. }) && mcp::version_of(&given).is_none() {
+        if matches!(how, McpReleaseMode::Draft { .. }) && mcp::specification_version(&given).is_none() {
             given.insert(
                 "version".to_owned(),
                 known.clone().unwrap_or_default().next_version().into(),
             );
         }
-        let version =
-            mcp::version_of(&given).ok_or(Error::missing("serverSpecification.versionDetail.version"))?;
+        let version = mcp::specification_version(&given).ok_or(Error::missing_parameter(
+            "serverSpecification.versionDetail.version",
+        ))?;
         check_version(version)?;
         check_release_mode(known.as_ref(), how, namespace, name, version)?;
-        let server = mcp::with_service(&given, new.endpoint.as_ref(), namespace);
+        let server = mcp::add_service_reference(&given, new.endpoint.as_ref(), namespace);
         let mut server = server.map_err(|bad| Error::Invalid(bad.to_string()))?;
-        self.allow_references(namespace, &server, caller)?;
-        mcp::complete(
+        self.check_reference_permissions(namespace, &server, caller)?;
+        mcp::add_generated_fields(
             &mut server,
             &id,
             new.tools.is_some(),
@@ -140,20 +145,22 @@ impl McpServers {
         let mut summary = known.unwrap_or_default();
         match how {
             McpReleaseMode::Draft { .. } => summary.add_draft(&id, name, version, now_ms),
-            McpReleaseMode::Version => summary.release(&id, &server, mcp::wants_latest(&given), now_ms),
-            McpReleaseMode::Server => summary.release(&id, &server, true, now_ms),
+            McpReleaseMode::Version => {
+                summary.release_version(&id, &server, mcp::is_marked_latest(&given), now_ms)
+            }
+            McpReleaseMode::Server => summary.release_version(&id, &server, true, now_ms),
             McpReleaseMode::Change { as_latest } => {
-                summary.release(&id, &server, as_latest, now_ms);
+                summary.release_version(&id, &server, as_latest, now_ms);
                 // Only an operator can re-enable a server.
-                if as_latest && given.get(mcp::ENABLED) == Some(&Value::Bool(true)) {
-                    summary.0.insert(mcp::ENABLED.to_owned(), true.into());
+                if as_latest && given.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(true)) {
+                    summary.0.insert(mcp::ENABLED_FIELD.to_owned(), true.into());
                 }
             }
         }
         let mut release = self.plan_version(new, &server, caller)?;
-        let key = ConfigKey::new(namespace, mcp::VERSIONS, &mcp::summary_id(&id));
+        let key = ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &mcp::summary_data_id(&id));
         self.store
-            .publish(&mut release, summary_document(key, &summary, expected), caller)?;
+            .add_publish_step(&mut release, summary_document(key, &summary, expected), caller)?;
         Ok((server, release))
     }
 
@@ -161,20 +168,23 @@ impl McpServers {
     fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
-            ["id", "name", "version"].map(|field| text(server, field).unwrap_or_default());
-        let mut release = Release::of_ai(namespace, name);
+            ["id", "name", "version"].map(|field| string_field(server, field).unwrap_or_default());
+        let mut release = Release::for_ai_entry(namespace, name);
         let [tools, resources] =
             [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
         let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
-        for ((group, data_id), content) in mcp::configs_of(id, version).into_iter().zip(contents) {
-            let (key, expected) = (ConfigKey::new(namespace, group, &data_id), Expected::Anything);
+        for ((group, data_id), content) in mcp::version_config_keys(id, version).into_iter().zip(contents) {
+            let (key, expected) = (
+                ConfigKey::new(namespace, group, &data_id),
+                StepPrecondition::Anything,
+            );
             let Some(content) = content else {
                 // A version that is released again may have had this config before.
-                self.store.remove(&mut release, key, expected, caller);
+                self.store.add_removal_step(&mut release, key, expected, caller);
                 continue;
             };
-            let tags = mcp::TAG.to_owned();
-            self.store.publish(
+            let tags = mcp::MCP_CONFIG_TAG.to_owned();
+            self.store.add_publish_step(
                 &mut release,
                 Document {
                     key,
@@ -189,10 +199,15 @@ impl McpServers {
         Ok(release)
     }
 
-    fn allow_references(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) -> Result<()> {
-        let allow = |service: &_, action| self.store.allow_service(caller, service, action);
-        for reference in mcp::references(server) {
-            let service = key_of(&reference).map_err(|why| {
+    fn check_reference_permissions(
+        &self,
+        namespace: &NamespaceId,
+        server: &Object,
+        caller: &Caller,
+    ) -> Result<()> {
+        let allow = |service: &_, action| self.store.check_service_permission(caller, service, action);
+        for reference in mcp::service_references(server) {
+            let service = referenced_service_key(&reference).map_err(|why| {
                 let (group, name) = (&reference.group, &reference.service);
                 Error::Invalid(format!(
                     "the MCP server references {group}@@{name} for its endpoints, which is not a valid service name: \
@@ -208,11 +223,11 @@ impl McpServers {
 
     /// Returns the ID for a new server.
     fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
-        let is_used = |id: &str| self.index.with_id(namespace, id).is_some();
-        let made = mcp::new_id(namespace.as_str(), name);
+        let is_used = |id: &str| self.index.find_by_id(namespace, id).is_some();
+        let made = mcp::derive_server_id(namespace.as_str(), name);
         match given {
             // A renamed server that previously had this name keeps its ID.
-            None if is_used(&made) => Ok(mcp::uuid(rand::random())),
+            None if is_used(&made) => Ok(mcp::format_uuid(rand::random())),
             None => Ok(made),
             Some(id) if !mcp::is_uuid(id) => {
                 Err(Error::Invalid("serverSpecification.id is not a UUID".to_owned()))
@@ -236,31 +251,35 @@ impl McpServers {
         chosen: impl Fn(&Summary) -> Result<Vec<String>> + Sync,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
-        self.store.allow_change(caller, namespace, name)?;
+        self.store.check_write_permission(caller, namespace, name)?;
         let chosen = &chosen;
         let (versions, released) = retry_on_conflict(|| async move {
             let known = self.require_server(namespace, name)?;
-            let (mut release, mut summary) = (Release::of_ai(namespace, name), known.summary.clone());
+            let (mut release, mut summary) = (Release::for_ai_entry(namespace, name), known.summary.clone());
             let versions = chosen(&summary)?;
             for version in &versions {
                 summary
                     .state(version)
                     .ok_or_else(|| version_not_found(name, version))?;
-                summary.remove(version);
+                summary.remove_version(version);
                 summary.remove_hidden(version);
-                for (group, data_id) in mcp::configs_of(known.id(), version).into_iter().rev() {
+                for (group, data_id) in mcp::version_config_keys(known.id(), version).into_iter().rev() {
                     let key = ConfigKey::new(namespace, group, &data_id);
-                    self.store.remove(&mut release, key, Expected::Anything, caller);
+                    self.store
+                        .add_removal_step(&mut release, key, StepPrecondition::Anything, caller);
                 }
             }
-            let (key, expected) = (known.entry.key.clone(), known.expected());
-            if summary.states().next().is_none() {
-                self.store.remove(&mut release, key, expected, caller);
+            let (key, expected) = (known.entry.key.clone(), known.write_precondition());
+            if summary.version_states().next().is_none() {
+                self.store.add_removal_step(&mut release, key, expected, caller);
             } else {
-                self.store
-                    .publish(&mut release, summary_document(key, &summary, expected), caller)?;
+                self.store.add_publish_step(
+                    &mut release,
+                    summary_document(key, &summary, expected),
+                    caller,
+                )?;
             }
-            Ok((versions, self.store.delete(release, caller).await?))
+            Ok((versions, self.store.commit_deletion(release, caller).await?))
         })
         .await?;
         if caller.routing.is_immediate() {
@@ -274,24 +293,25 @@ impl McpServers {
     ///
     /// # Errors
     /// The server does not exist, or `change` fails; otherwise as for any release.
-    pub async fn change<T>(
+    pub async fn update_summary<T>(
         &self,
         namespace: &NamespaceId,
         name: &str,
         change: impl Fn(&mut Summary, &str) -> Result<T> + Sync,
         caller: &Caller,
     ) -> Result<(T, ReleaseResult)> {
-        self.store.allow_change(caller, namespace, name)?;
+        self.store.check_write_permission(caller, namespace, name)?;
         let change = &change;
         retry_on_conflict(|| async move {
             let known = self.require_server(namespace, name)?;
-            let (mut release, mut summary) = (Release::of_ai(namespace, name), known.summary.clone());
+            let (mut release, mut summary) = (Release::for_ai_entry(namespace, name), known.summary.clone());
             let value = change(&mut summary, known.id())?;
             if summary != known.summary {
-                let document = summary_document(known.entry.key.clone(), &summary, known.expected());
-                self.store.publish(&mut release, document, caller)?;
+                let document =
+                    summary_document(known.entry.key.clone(), &summary, known.write_precondition());
+                self.store.add_publish_step(&mut release, document, caller)?;
             }
-            Ok((value, self.store.releases.make(caller, release).await?))
+            Ok((value, self.store.releases.execute(caller, release).await?))
         })
         .await
     }
@@ -299,7 +319,7 @@ impl McpServers {
     /// Changes the state of a version, by default the draft. Returns the version and the new summary.
     ///
     /// # Errors
-    /// There is no such version, or its state does not allow this; otherwise as [`McpServers::change`].
+    /// There is no such version, or its state does not allow this; otherwise as [`McpServers::update_summary`].
     pub async fn change_version_state(
         &self,
         namespace: &NamespaceId,
@@ -326,30 +346,30 @@ impl McpServers {
                     || summary
                         .latest()
                         .is_none_or(|latest| version::compare(&version, latest).is_gt());
-                summary.release(
+                summary.release_version(
                     id,
-                    &self.stored(namespace, name, id, &version)?,
+                    &self.stored_specification(namespace, name, id, &version)?,
                     is_newer,
                     clock::wall_ms(),
                 );
             } else if from != to {
-                summary.hide(&version, to, clock::wall_ms());
+                summary.hide_version(&version, to, clock::wall_ms());
                 if let Some(latest) = summary.latest().map(str::to_owned) {
-                    summary.describe(&self.stored(namespace, name, id, &latest)?);
+                    summary.copy_shared_fields(&self.stored_specification(namespace, name, id, &latest)?);
                 }
             }
             Ok((version, summary.clone()))
         };
-        self.change(namespace, name, change, caller).await
+        self.update_summary(namespace, name, change, caller).await
     }
 }
 
-fn summary_document(key: ConfigKey, summary: &Summary, expected: Expected) -> Document<'_> {
+fn summary_document(key: ConfigKey, summary: &Summary, expected: StepPrecondition) -> Document<'_> {
     Document {
         key,
-        content: summary.write(),
+        content: summary.to_config_content(),
         name: summary.name(),
-        tags: format!("{},mcpServerName={}", mcp::TAG, summary.name()),
+        tags: format!("{},mcpServerName={}", mcp::MCP_CONFIG_TAG, summary.name()),
         expected,
     }
 }
@@ -378,17 +398,17 @@ fn check_release_mode(
         (McpReleaseMode::Draft { is_there: true }, _) => {
             Err(version_not_found(name, &format!("{version} in draft state")))
         }
-        (McpReleaseMode::Draft { .. }, Some(draft)) => Err(rejection(
+        (McpReleaseMode::Draft { .. }, Some(draft)) => Err(ai_rejection_error(
             AiRejection::Exists,
             format!("version {draft} of MCP server {name} is still a draft: submit or delete it first"),
         )),
         (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.state(version).is_some() => {
-            Err(rejection(
+            Err(ai_rejection_error(
                 AiRejection::ServerVersionExists,
                 format!("MCP server {name} already has version {version}"),
             ))
         }
-        (McpReleaseMode::Server, _) => Err(rejection(
+        (McpReleaseMode::Server, _) => Err(ai_rejection_error(
             AiRejection::Exists,
             format!("MCP server {name} already exists: update it instead"),
         )),

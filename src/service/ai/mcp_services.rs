@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use super::mcp::McpServers;
 use super::resources::run_blocking;
-use super::store::key_of;
+use super::store::referenced_service_key;
 use crate::service::base::caller::Caller;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::naming::NewInstance;
-use domain::ai::{Object, mcp, text};
+use domain::ai::{Object, mcp, string_field};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Filter, Instance, Kind, ServiceMetadata};
 use engine::error::{Error, NamingRejection, Result};
@@ -36,9 +36,9 @@ impl McpServers {
             let changes = self.index.change_count();
             // Give the committing request time to update the services first.
             tokio::time::sleep(CHECK_INTERVAL).await;
-            let deleted = self
-                .index
-                .deleted(|namespace, name, version| self.orphaned_service(namespace, name, version));
+            let deleted = self.index.collect_deleted_versions(|namespace, name, version| {
+                self.orphaned_service(namespace, name, version)
+            });
             if !self.store.log.consensus().status().leads() {
                 seen = None;
                 continue;
@@ -107,8 +107,9 @@ impl McpServers {
         let Some((ip, port)) = mcp::direct_address(server) else {
             return Ok(None);
         };
-        let (name, version) = (text(server, "name"), mcp::version_of(server));
-        let service = own_service(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
+        let (name, version) = (string_field(server, "name"), mcp::specification_version(server));
+        let service =
+            auto_created_service_key(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
         if self.store.registry.kind(&service) == Some(Kind::Ephemeral) {
             return Err(Error::Invalid(format!(
                 "service {service} has ephemeral instances; to use a direct endpoint, release a new version"
@@ -119,7 +120,7 @@ impl McpServers {
             port,
             ..NewInstance::default()
         };
-        let (endpoint, instance) = instance.check(self.store.registry.metadata_max())?;
+        let (endpoint, instance) = instance.check(self.store.registry.metadata_length_max())?;
         Ok(Some(DirectEndpoint(service, endpoint, instance)))
     }
 
@@ -135,11 +136,14 @@ impl McpServers {
             let Some(known) = self.index.find(&namespace, &name).filter(|_| !is_copy) else {
                 continue;
             };
-            for (version, _) in known.summary.states() {
-                let server = self.stored(&namespace, &name, known.id(), version).ok();
+            for (version, _) in known.summary.version_states() {
+                let server = self
+                    .stored_specification(&namespace, &name, known.id(), version)
+                    .ok();
                 // An edited config can name another server.
-                let server = server
-                    .filter(|it| text(it, "name") == Some(&name) && mcp::version_of(it) == Some(version));
+                let server = server.filter(|it| {
+                    string_field(it, "name") == Some(&name) && mcp::specification_version(it) == Some(version)
+                });
                 match server.map_or(Ok(None), |server| self.direct_endpoint(&namespace, &server)) {
                     Ok(direct) => found.extend(direct),
                     Err(error) => {
@@ -149,7 +153,7 @@ impl McpServers {
             }
         }
         found.retain(|DirectEndpoint(service, endpoint, _)| {
-            self.metadata(service, ASSIGNED_ADDRESS_KEY) != Some(endpoint.to_string())
+            self.service_metadata_value(service, ASSIGNED_ADDRESS_KEY) != Some(endpoint.to_string())
         });
         found
     }
@@ -166,7 +170,9 @@ impl McpServers {
             .map(|found| found.set)
             .unwrap_or_else(|| ServiceMetadata {
                 ephemeral: false,
-                metadata: [(mcp::SERVICE_MARK, "true")].into_iter().collect(),
+                metadata: [(mcp::GENERATED_SERVICE_METADATA_KEY, "true")]
+                    .into_iter()
+                    .collect(),
                 ..ServiceMetadata::default()
             });
         match registry
@@ -186,7 +192,7 @@ impl McpServers {
         registry
             .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
             .await?;
-        let (given, before) = (endpoint.to_string(), self.addresses_in(&service)?);
+        let (given, before) = (endpoint.to_string(), self.service_addresses(&service)?);
         // An existing instance keeps its operator settings.
         if !before.contains(&endpoint) {
             registry
@@ -208,13 +214,13 @@ impl McpServers {
 
     /// The service of a deleted version, if the registry created it and no other version uses it.
     fn orphaned_service(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
-        let service = own_service(namespace, name, version).ok()?;
+        let service = auto_created_service_key(namespace, name, version).ok()?;
         let is_listed = self
             .index
             .find(namespace, name)
             .is_some_and(|it| it.summary.state(version).is_some());
         let is_used = || {
-            self.services(namespace, name)
+            self.registration_services(namespace, name)
                 .is_ok_and(|all| all.contains(&service))
         };
         let is_copy = self
@@ -227,7 +233,7 @@ impl McpServers {
     }
 
     async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
-        for endpoint in self.addresses_in(&service)? {
+        for endpoint in self.service_addresses(&service)? {
             self.store
                 .registry
                 .deregister_persistent(service.clone(), endpoint, caller)
@@ -236,7 +242,7 @@ impl McpServers {
         self.store.registry.delete_service(service, caller).await
     }
 
-    fn addresses_in(&self, service: &ServiceKey) -> Result<Vec<Endpoint>> {
+    fn service_addresses(&self, service: &ServiceKey) -> Result<Vec<Endpoint>> {
         let filter = Filter {
             with_disabled: true,
             ..Filter::default()
@@ -247,11 +253,11 @@ impl McpServers {
 }
 
 /// The service that the registry creates for a version.
-fn own_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
-    let service = key_of(&mcp::generated_service(namespace, name, version))?;
+fn auto_created_service_key(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
+    let service = referenced_service_key(&mcp::generated_service(namespace, name, version))?;
     // Colons in a version, or spaces in a name while name validation is off, can produce the service name of another
     // server.
-    if mcp::owner_of(&service).as_deref() != Some(name) {
+    if mcp::owning_server_name(&service).as_deref() != Some(name) {
         return Err(Error::Invalid(format!(
             "version {version} of MCP server {name} cannot have a direct endpoint: service {service} belongs to \
              another MCP server"

@@ -8,10 +8,11 @@ use tokio::sync::Semaphore;
 
 use super::store::{Store, retry_on_conflict};
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unreadable;
+use crate::service::base::outcome::table_read_error;
 use crate::service::release::{Release, ReleaseResult};
 use domain::ai::resource::{
-    AiResourceError, Contents, Key, Kind, Put, Resource, StoredVersion, TEXT_MAX, check_tags,
+    AiResourceError, AiResourceWrite, DESCRIPTION_CHARS_MAX, Key, Kind, Resource, StoredVersion,
+    VersionContentChanges, check_tags,
 };
 use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
@@ -23,19 +24,19 @@ const RESOURCES_MAX: usize = 100_000;
 
 /// The prompts and skills of the cluster as applied on this node, without their contents.
 #[derive(Debug)]
-pub struct AppliedResources {
+pub struct AiResourceIndex {
     state: Arc<Reader>,
     known: RwLock<BTreeMap<Key, Arc<Resource>>>,
 }
 
-impl AppliedResources {
+impl AiResourceIndex {
     /// Reads everything from the state, and must be notified of its changes. Reads tables, so it must be called where
     /// blocking is allowed.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn open(state: Arc<Reader>) -> std::result::Result<AppliedResources, ReadError> {
-        let resources = AppliedResources {
+    pub fn open(state: Arc<Reader>) -> std::result::Result<AiResourceIndex, ReadError> {
+        let resources = AiResourceIndex {
             state,
             known: RwLock::default(),
         };
@@ -79,7 +80,11 @@ impl AppliedResources {
     }
 
     /// All prompts or skills of a namespace, by name.
-    pub(super) fn all(&self, kind: Kind, namespace: &NamespaceId) -> Vec<(Box<str>, Arc<Resource>)> {
+    pub(super) fn list_in_namespace(
+        &self,
+        kind: Kind,
+        namespace: &NamespaceId,
+    ) -> Vec<(Box<str>, Arc<Resource>)> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         let from = Key {
             kind,
@@ -92,15 +97,17 @@ impl AppliedResources {
             .collect()
     }
 
-    /// See [`Resources::content`].
+    /// See [`AiResources::content`].
     fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         let found = self.state.resource_content(key, version);
-        found.map_err(unreadable)?.ok_or_else(|| resource_not_found(key))
+        found
+            .map_err(table_read_error)?
+            .ok_or_else(|| resource_not_found(key))
     }
 
     /// A version of a skill. Must be called where blocking is allowed.
     pub(super) fn skill(&self, key: &Key, version: &str) -> Result<Skill> {
-        let skill = Skill::from_packed(&self.content(key, version)?);
+        let skill = Skill::from_zip(&self.content(key, version)?);
         skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
@@ -133,7 +140,7 @@ impl AppliedResources {
 /// The error for a rejected change.
 pub(super) fn rejection_error(refusal: AiResourceError) -> Error {
     match refusal {
-        refusal if refusal.is_missing() => Error::NotFound(refusal.to_string()),
+        refusal if refusal.is_not_found() => Error::NotFound(refusal.to_string()),
         refusal if refusal.is_conflict() => Error::Ai {
             refusal: engine::error::AiRejection::Exists,
             text: refusal.to_string(),
@@ -150,10 +157,10 @@ fn resource_not_found(key: &Key) -> Error {
 ///
 /// # Errors
 /// The text is too long.
-pub fn check_text(name: &str, text: &str) -> Result<()> {
-    if text.len() > TEXT_MAX && text.chars().count() > TEXT_MAX {
+pub fn check_text_length(name: &str, text: &str) -> Result<()> {
+    if text.len() > DESCRIPTION_CHARS_MAX && text.chars().count() > DESCRIPTION_CHARS_MAX {
         return Err(Error::Invalid(format!(
-            "{name} must be at most {TEXT_MAX} characters long"
+            "{name} must be at most {DESCRIPTION_CHARS_MAX} characters long"
         )));
     }
     Ok(())
@@ -167,25 +174,25 @@ pub(super) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + S
 
 /// Maximum number of uploads that are unpacked concurrently. Each uses up to 150 MiB. Additional uploads are rejected,
 /// and can be retried.
-const UPLOADS_MAX: usize = 2;
+const CONCURRENT_UPLOADS_MAX: usize = 2;
 
 /// The prompts and skills of the AI registry.
 #[derive(Debug)]
-pub struct Resources {
+pub struct AiResources {
     pub(super) store: Store,
-    pub(super) applied: Arc<AppliedResources>,
+    pub(super) applied: Arc<AiResourceIndex>,
     /// Permits for unpacking uploads.
     pub(super) uploads: Semaphore,
     /// SHA-256 of skills by their MD5.
     pub(super) digests: Mutex<HashMap<[u8; 16], String>>,
 }
 
-impl Resources {
-    pub(super) fn new(store: Store, applied: Arc<AppliedResources>) -> Resources {
-        Resources {
+impl AiResources {
+    pub(super) fn new(store: Store, applied: Arc<AiResourceIndex>) -> AiResources {
+        AiResources {
             store,
             applied,
-            uploads: Semaphore::new(UPLOADS_MAX),
+            uploads: Semaphore::new(CONCURRENT_UPLOADS_MAX),
             digests: Mutex::default(),
         }
     }
@@ -195,7 +202,8 @@ impl Resources {
     /// # Errors
     /// The caller may not read the resource, or it does not exist.
     pub fn get(&self, key: &Key, caller: &Caller) -> Result<Arc<Resource>> {
-        self.store.allow_read(caller, &key.namespace, &key.name)?;
+        self.store
+            .check_read_permission(caller, &key.namespace, &key.name)?;
         self.require_resource(key)
     }
 
@@ -207,7 +215,7 @@ impl Resources {
     /// permission.
     ///
     /// # Errors
-    /// As [`Resources::get`].
+    /// As [`AiResources::get`].
     pub fn resolve_version(
         &self,
         key: &Key,
@@ -220,18 +228,21 @@ impl Resources {
             .find(key)
             .filter(|it| key.kind == Kind::Skill && it.is_public && self.store.is_public);
         let resource = public.map_or_else(|| self.get(key, caller), Ok)?;
-        resource.select(key.kind, version, label).cloned().ok_or_else(|| {
-            let (kind, wanted) = (key.kind.as_str(), version.or(label).unwrap_or("latest"));
-            Error::NotFound(format!(
-                "{kind} {} has no version {wanted} that is available to clients",
-                key.name
-            ))
-        })
+        resource
+            .select_version(key.kind, version, label)
+            .cloned()
+            .ok_or_else(|| {
+                let (kind, wanted) = (key.kind.as_str(), version.or(label).unwrap_or("latest"));
+                Error::NotFound(format!(
+                    "{kind} {} has no version {wanted} that is available to clients",
+                    key.name
+                ))
+            })
     }
 
     /// All prompts or skills of a namespace, by name.
     pub fn list(&self, kind: Kind, namespace: &NamespaceId) -> Vec<(Box<str>, Arc<Resource>)> {
-        self.applied.all(kind, namespace)
+        self.applied.list_in_namespace(kind, namespace)
     }
 
     /// The content of a version. Reads the tables, so it must be called where blocking is allowed.
@@ -246,13 +257,14 @@ impl Resources {
     ///
     /// # Errors
     /// The resource does not exist, or `change` fails; otherwise as for any write.
-    pub async fn change<T>(
+    pub async fn update<T>(
         &self,
         key: &Key,
-        change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), AiResourceError>,
+        change: impl Fn(&mut Resource) -> std::result::Result<(T, VersionContentChanges), AiResourceError>,
         caller: &Caller,
     ) -> Result<(T, ReleaseResult)> {
-        self.store.allow_change(caller, &key.namespace, &key.name)?;
+        self.store
+            .check_write_permission(caller, &key.namespace, &key.name)?;
         let change = &change;
         retry_on_conflict(|| async move {
             let before = self.require_resource(key)?;
@@ -262,7 +274,8 @@ impl Resources {
             let after = run_blocking(move || applied.with_current_description(&named, &old, after)).await?;
             Ok((
                 value,
-                self.put(key, &before, Some(after), contents, caller).await?,
+                self.release_if_unchanged(key, &before, Some(after), contents, caller)
+                    .await?,
             ))
         })
         .await
@@ -273,42 +286,44 @@ impl Resources {
     /// # Errors
     /// As for any release.
     pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<ReleaseResult> {
-        self.store.allow_change(caller, &key.namespace, &key.name)?;
+        self.store
+            .check_write_permission(caller, &key.namespace, &key.name)?;
         retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
-            self.put(key, &before, None, Vec::new(), caller).await
+            self.release_if_unchanged(key, &before, None, Vec::new(), caller)
+                .await
         })
         .await
     }
 
     /// Releases a resource if it still equals `before`, whose revision is 0 for a new resource.
-    pub(super) async fn put(
+    pub(super) async fn release_if_unchanged(
         &self,
         key: &Key,
         before: &Resource,
         after: Option<Resource>,
-        contents: Contents,
+        contents: VersionContentChanges,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
         let (expected, releases) = (before.revision, &self.store.releases);
         if contents.is_empty() && after.as_ref().map_or(expected == 0, |after| after == before) {
-            return releases.make(caller, Release::default()).await;
+            return releases.execute(caller, Release::default()).await;
         }
         self.store
             .log
-            .require(Feature::PromptsAndSkills, "prompts and skills need")?;
+            .require_feature(Feature::PromptsAndSkills, "prompts and skills need")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "the limit of {RESOURCES_MAX} prompts and skills is reached"
             )));
         }
         check_tags(after.as_ref().map_or(&[], |after| &after.tags)).map_err(rejection_error)?;
-        let put = Put {
+        let put = AiResourceWrite {
             key: key.clone(),
             expected,
             resource: after,
             contents,
         };
-        Box::pin(releases.make(caller, put.into())).await
+        Box::pin(releases.execute(caller, put.into())).await
     }
 }

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{Resources, check_text, rejection_error, run_blocking};
+use super::resources::{AiResources, check_text_length, rejection_error, run_blocking};
 use super::store::retry_on_conflict;
 use crate::service::base::caller::Caller;
 use crate::service::release::ReleaseResult;
-use domain::ai::copy::VersionCopy;
+use domain::ai::copy::ExportedAiVersion;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{
-    AiResourceError, Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, StoredVersion,
+    AiResourceError, Content, Key, Kind, NAME_BYTES_MAX, Resource, StoredVersion, VersionContentChanges,
 };
 use domain::ai::skill::{self, InvalidSkill, Skill};
 use domain::ai::version::{LENGTH_MAX, Version};
@@ -22,11 +22,11 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 /// Maximum number of cached skill digests.
-const DIGESTS_MAX: usize = 10_000;
+const CACHED_DIGESTS_MAX: usize = 10_000;
 
 /// The content of a new version.
 #[derive(Clone, Debug)]
-pub enum Body {
+pub enum VersionContent {
     /// A prompt.
     Prompt(Prompt),
     /// A skill.
@@ -59,9 +59,9 @@ pub struct NewVersion {
 ///
 /// # Errors
 /// The name is invalid.
-pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
+pub fn resource_key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
     if kind == Kind::Skill {
-        skill::check_name(name).map_err(bad_skill)?;
+        skill::check_name(name).map_err(invalid_skill_error)?;
     } else if name.trim().is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
         return Err(Error::Invalid(format!(
             "promptKey must be 1 to {NAME_BYTES_MAX} printable characters"
@@ -74,27 +74,27 @@ pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
     })
 }
 
-fn bad_skill(error: InvalidSkill) -> Error {
+fn invalid_skill_error(error: InvalidSkill) -> Error {
     match error {
         InvalidSkill::TooLarge => Error::TooLarge(error.to_string()),
         error => Error::Invalid(error.to_string()),
     }
 }
 
-fn bad_prompt(error: serde_json::Error) -> Error {
+fn invalid_prompt_error(error: serde_json::Error) -> Error {
     Error::Internal(format!("failed to read prompt: {error}"))
 }
 
-impl Body {
+impl VersionContent {
     /// The content as it is stored.
     async fn content(&self, message: &str, caller: &Caller) -> Result<Content> {
         let bytes = match self {
-            Body::Prompt(prompt) => prompt.write().map_err(bad_prompt)?,
-            Body::Skill(skill) => {
+            VersionContent::Prompt(prompt) => prompt.write().map_err(invalid_prompt_error)?,
+            VersionContent::Skill(skill) => {
                 let skill = Arc::clone(skill);
                 run_blocking(move || skill.pack())
                     .await?
-                    .map_err(bad_skill)?
+                    .map_err(invalid_skill_error)?
                     .into()
             }
         };
@@ -108,8 +108,8 @@ impl Body {
     }
 
     /// Sets the description of a skill to that of this version, unless clients receive another version.
-    fn describe(&self, resource: &mut Resource, version: &str) {
-        if let Body::Skill(skill) = self
+    fn update_description(&self, resource: &mut Resource, version: &str) {
+        if let VersionContent::Skill(skill) = self
             && resource
                 .description_version()
                 .is_some_and(|stored| *stored.version == *version)
@@ -120,7 +120,7 @@ impl Body {
 }
 
 /// The version specified in the skill's files, or else in the request. An invalid version in the files is ignored.
-fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
+fn specified_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
     let requested = requested.map(|text| {
         let version = Version::parse_short(text);
         version
@@ -132,7 +132,7 @@ fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Versio
     }
 }
 
-impl Resources {
+impl AiResources {
     /// Adds a version to a prompt or skill, which may be new. Returns the version, and whether it was added.
     ///
     /// # Errors
@@ -140,42 +140,45 @@ impl Resources {
     pub async fn add_version(
         &self,
         key: &Key,
-        body: &Body,
+        body: &VersionContent,
         new: &NewVersion,
         caller: &Caller,
     ) -> Result<((StoredVersion, bool), ReleaseResult)> {
-        self.store.allow_change(caller, &key.namespace, &key.name)?;
-        check_text("commitMsg", &new.message)?;
-        check_text("description", new.description.as_deref().unwrap_or_default())?;
+        self.store
+            .check_write_permission(caller, &key.namespace, &key.name)?;
+        check_text_length("commitMsg", &new.message)?;
+        check_text_length("description", new.description.as_deref().unwrap_or_default())?;
         retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
-            check_latest(key, &before, new.latest.as_deref())?;
+            check_based_on_latest(key, &before, new.latest.as_deref())?;
             let mut after = Resource::clone(&before);
             if before.revision == 0 {
                 after.owner = caller.user().into();
             }
-            if let (Body::Prompt(_), Some(description)) = (body, &new.description) {
+            if let (VersionContent::Prompt(_), Some(description)) = (body, &new.description) {
                 after.description = description.as_str().into();
             }
             after.tags = new.tags.clone().unwrap_or(after.tags);
             after.is_public = new.is_public.unwrap_or(after.is_public);
             let (version, has_number) = match body {
-                Body::Prompt(_) => (new.version.clone(), new.version.is_some()),
-                Body::Skill(skill) => {
-                    let named = named_version(skill, new.version.as_deref())?;
-                    let version = after.upload_version(named.clone());
+                VersionContent::Prompt(_) => (new.version.clone(), new.version.is_some()),
+                VersionContent::Skill(skill) => {
+                    let named = specified_version(skill, new.version.as_deref())?;
+                    let version = after.choose_upload_version(named.clone());
                     (Some(version.to_string()), named == Some(version))
                 }
             };
             let content = body.content(&new.message, caller).await?;
             // This also applies if the newest version is offline: the same content must not reappear under another
             // number.
-            if let Some(newest) = before.newest().filter(|_| new.publishes && !has_number)
+            if let Some(newest) = before
+                .highest_published_version()
+                .filter(|_| new.publishes && !has_number)
                 && (content.md5 == newest.md5 || self.has_same_files(key, &newest.version, body).await?)
             {
-                body.describe(&mut after, &newest.version);
+                body.update_description(&mut after, &newest.version);
                 let released = self
-                    .put(key, &before, Some(after), Contents::new(), caller)
+                    .release_if_unchanged(key, &before, Some(after), VersionContentChanges::new(), caller)
                     .await?;
                 return Ok(((newest.clone(), false), released));
             }
@@ -187,13 +190,15 @@ impl Resources {
                     .submit(Some(&version), clock::wall_ms())
                     .map_err(rejection_error)?;
             }
-            body.describe(&mut after, &version);
+            body.update_description(&mut after, &version);
             let made = after
                 .version(&version)
                 .cloned()
                 .ok_or(rejection_error(AiResourceError::NoDraft))?;
-            let mut released = self.put(key, &before, Some(after), contents, caller).await?;
-            if let (Body::Skill(skill), None) = (body, &new.version)
+            let mut released = self
+                .release_if_unchanged(key, &before, Some(after), contents, caller)
+                .await?;
+            if let (VersionContent::Skill(skill), None) = (body, &new.version)
                 && let Err(invalid) = &skill.version
             {
                 released
@@ -206,8 +211,8 @@ impl Resources {
     }
 
     /// Whether a stored skill has the same files as `body`, regardless of how they were archived.
-    async fn has_same_files(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
-        let Body::Skill(skill) = body else {
+    async fn has_same_files(&self, key: &Key, version: &str, body: &VersionContent) -> Result<bool> {
+        let VersionContent::Skill(skill) = body else {
             return Ok(false);
         };
         let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
@@ -224,16 +229,17 @@ impl Resources {
     /// Replaces the content of a draft.
     ///
     /// # Errors
-    /// There is no draft; otherwise as [`Resources::add_version`].
-    pub async fn change_draft(
+    /// There is no draft; otherwise as [`AiResources::add_version`].
+    pub async fn update_draft(
         &self,
         key: &Key,
-        body: &Body,
+        body: &VersionContent,
         message: &str,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
-        self.store.allow_change(caller, &key.namespace, &key.name)?;
-        check_text("commitMsg", message)?;
+        self.store
+            .check_write_permission(caller, &key.namespace, &key.name)?;
+        check_text_length("commitMsg", message)?;
         retry_on_conflict(|| async move {
             let before = self.require_resource(key)?;
             let draft = before
@@ -241,9 +247,10 @@ impl Resources {
                 .ok_or_else(|| rejection_error(AiResourceError::NoDraft))?;
             let content = body.content(message, caller).await?;
             let mut after = Resource::clone(&before);
-            body.describe(&mut after, &draft.version);
+            body.update_description(&mut after, &draft.version);
             let contents = after.change_draft(content).map_err(rejection_error)?;
-            self.put(key, &before, Some(after), contents, caller).await
+            self.release_if_unchanged(key, &before, Some(after), contents, caller)
+                .await
         })
         .await
     }
@@ -252,15 +259,21 @@ impl Resources {
     ///
     /// # Errors
     /// The caller may not create a version, or the base version does not exist.
-    pub async fn body(self: &Arc<Self>, key: &Key, version: &str, caller: &Caller) -> Result<Body> {
-        self.store.allow_change(caller, &key.namespace, &key.name)?;
+    pub async fn base_version_content(
+        self: &Arc<Self>,
+        key: &Key,
+        version: &str,
+        caller: &Caller,
+    ) -> Result<VersionContent> {
+        self.store
+            .check_write_permission(caller, &key.namespace, &key.name)?;
         let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
         let read = move || match key.kind {
-            Kind::Prompt => resources.prompt(&key, &version).map(Body::Prompt),
+            Kind::Prompt => resources.prompt(&key, &version).map(VersionContent::Prompt),
             Kind::Skill => {
                 // The new skill content gets its own version number instead of that of the base version.
                 let files = resources.skill_files(&key, &version)?;
-                Ok(Body::Skill(Arc::new(Skill {
+                Ok(VersionContent::Skill(Arc::new(Skill {
                     version: Ok(None),
                     ..files
                 })))
@@ -273,10 +286,14 @@ impl Resources {
     ///
     /// # Errors
     /// The remote version has an invalid name.
-    pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Result<Option<Vec<&'static str>>> {
+    pub fn differing_fields(
+        &self,
+        copy: &ExportedAiVersion,
+        md5: Option<Md5>,
+    ) -> Result<Option<Vec<&'static str>>> {
         Ok(self
             .applied
-            .find(&key_of(copy)?)
+            .find(&remote_version_key(copy)?)
             .and_then(|here| here.differences(copy, md5)))
     }
 
@@ -286,11 +303,11 @@ impl Resources {
     /// The version is invalid, or would be a second draft; otherwise as for any release.
     pub async fn import_version(
         &self,
-        copy: VersionCopy,
+        copy: ExportedAiVersion,
         overwrites: bool,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
-        let key = &key_of(&copy)?;
+        let key = &remote_version_key(&copy)?;
         let copy = &run_blocking(move || copy.check().map(|()| copy))
             .await?
             .map_err(Error::Invalid)?;
@@ -302,8 +319,9 @@ impl Resources {
                     copy.version.as_str().into(),
                 )));
             }
-            let contents = after.take(copy, overwrites).map_err(rejection_error)?;
-            self.put(key, &before, Some(after), contents, caller).await
+            let contents = after.import_version(copy, overwrites).map_err(rejection_error)?;
+            self.release_if_unchanged(key, &before, Some(after), contents, caller)
+                .await
         })
         .await
     }
@@ -320,7 +338,7 @@ impl Resources {
         };
         run_blocking(move || skill::unpack(&packed))
             .await?
-            .map_err(bad_skill)
+            .map_err(invalid_skill_error)
     }
 
     /// The files of a version of a skill. Must be called where blocking is allowed.
@@ -336,7 +354,7 @@ impl Resources {
     /// # Errors
     /// The version does not exist, or the tables cannot be read.
     pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
-        Prompt::read(&self.content(key, version)?).map_err(bad_prompt)
+        Prompt::read(&self.content(key, version)?).map_err(invalid_prompt_error)
     }
 
     /// A version of a prompt as clients get it. Must be called where blocking is allowed.
@@ -366,13 +384,13 @@ impl Resources {
         }
         drop(known);
         let files = self.skill_files(key, &stored.version)?.files;
-        let packed = skill::pack_files(&files, "").map_err(bad_skill)?;
+        let packed = skill::pack_files(&files, "").map_err(invalid_skill_error)?;
         let digest: String = Sha256::digest(&packed)
             .iter()
             .map(|byte| format!("{byte:02x}"))
             .collect();
         let mut known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() >= DIGESTS_MAX {
+        if known.len() >= CACHED_DIGESTS_MAX {
             known.clear();
         }
         known.insert(stored.md5.0, digest.clone());
@@ -381,7 +399,7 @@ impl Resources {
 }
 
 /// Rejects a version that is not based on the latest one.
-fn check_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
+fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
     let latest = resource.latest().map_or("", |latest| &latest.version);
     match seen.is_none_or(|seen| seen == latest) {
         true => Ok(()),
@@ -393,10 +411,10 @@ fn check_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()
     }
 }
 
-fn key_of(copy: &VersionCopy) -> Result<Key> {
-    key(
+fn remote_version_key(copy: &ExportedAiVersion) -> Result<Key> {
+    resource_key(
         copy.kind,
-        &super::store::namespace(Some(&copy.namespace))?,
+        &super::store::parse_namespace(Some(&copy.namespace))?,
         &copy.name,
     )
 }

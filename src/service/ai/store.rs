@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use crate::service::base::caller::Caller;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::config::{Configs, Name, NewConfig};
+use crate::service::config::{Configs, NewConfig, RawConfigName};
 use crate::service::naming::{ServiceName, ServiceRegistry};
 use crate::service::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, ServiceRef};
 use domain::config::VersionSelector;
-use domain::config::batch::Expected;
+use domain::config::batch::StepPrecondition;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
 use engine::error::{AiRejection, Error, Result};
 
 /// Maximum number of attempts when a change conflicts with concurrent changes.
-const ATTEMPTS: usize = 5;
+const CONFLICT_ATTEMPTS_MAX: usize = 5;
 
 /// The services on which the AI registry depends.
 #[derive(Clone, Debug)]
@@ -43,51 +43,67 @@ pub(super) struct Document<'a> {
     /// Name of the server or agent.
     pub(super) name: &'a str,
     pub(super) tags: String,
-    pub(super) expected: Expected,
+    pub(super) expected: StepPrecondition,
 }
 
 impl Store {
     /// Checks read permission. Call this before any lookup, so that a private name is indistinguishable from a missing
     /// one.
-    pub(super) fn allow_read(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
+    pub(super) fn check_read_permission(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        name: &str,
+    ) -> Result<()> {
         self.releases
-            .allow(caller, Resource::ai(namespace, Some(name)), Action::Read)
+            .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Read)
     }
 
-    /// Like [`Store::allow_read`], for write routes.
-    pub(super) fn allow_change(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
-        self.releases.allow(
+    /// Like [`Store::check_read_permission`], for write routes.
+    pub(super) fn check_write_permission(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        name: &str,
+    ) -> Result<()> {
+        self.releases.check_permission(
             caller,
             Resource::ai(namespace, Some(name)),
-            caller.routing.action(),
+            caller.routing.required_action(),
         )
     }
 
     /// Whether the caller may read a resource, which may have the scope `PUBLIC`.
     pub fn is_visible(&self, caller: &Caller, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
-        (is_public && self.is_public) || self.allow_read(caller, namespace, name).is_ok()
+        (is_public && self.is_public) || self.check_read_permission(caller, namespace, name).is_ok()
     }
 
     /// Checks the permission for a service that an MCP server refers to.
-    pub(super) fn allow_service(&self, caller: &Caller, service: &ServiceKey, action: Action) -> Result<()> {
+    pub(super) fn check_service_permission(
+        &self,
+        caller: &Caller,
+        service: &ServiceKey,
+        action: Action,
+    ) -> Result<()> {
         let namespace = service.namespace_id();
-        let owner = mcp::owner_of(service);
+        let owner = mcp::owning_server_name(service);
         let server = owner.as_deref().map(|name| Resource::ai(&namespace, Some(name)));
-        if server.is_some_and(|server| self.releases.allow(caller, server, action).is_ok()) {
+        if server.is_some_and(|server| self.releases.check_permission(caller, server, action).is_ok()) {
             return Ok(());
         }
-        self.releases.allow(caller, Resource::service(service), action)
+        self.releases
+            .check_permission(caller, Resource::service(service), action)
     }
 
     /// Adds the publish of a config to a release.
-    pub(super) fn publish(
+    pub(super) fn add_publish_step(
         &self,
         release: &mut Release,
         document: Document<'_>,
         caller: &Caller,
     ) -> Result<()> {
         let new = NewConfig {
-            name: Name::of(&document.key),
+            name: RawConfigName::from_key(&document.key),
             content: Some(document.content.into()),
             app_name: Some(document.name),
             config_tags: Some(document.tags.into()),
@@ -95,15 +111,21 @@ impl Store {
             is_copy: true,
             ..NewConfig::default()
         };
-        release.publish(self.configs.prepare(new, caller)?, document.expected);
+        release.publish(self.configs.prepare_publish(new, caller)?, document.expected);
         Ok(())
     }
 
     /// Adds the removal of a config to a release, if there is such a config.
-    pub(super) fn remove(&self, release: &mut Release, key: ConfigKey, expected: Expected, caller: &Caller) {
+    pub(super) fn add_removal_step(
+        &self,
+        release: &mut Release,
+        key: ConfigKey,
+        expected: StepPrecondition,
+        caller: &Caller,
+    ) {
         if self.configs.state.get(&key).is_some() {
             release.remove(
-                self.configs.removal(key, &VersionSelector::Formal, caller),
+                self.configs.removal_step(key, &VersionSelector::Formal, caller),
                 expected,
             );
         }
@@ -111,13 +133,13 @@ impl Store {
 
     /// Commits a release that deletes versions. The deletions may not fit into one log entry, so the change of the
     /// summary config must be last.
-    pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
+    pub(super) async fn commit_deletion(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
         if !caller.routing.is_immediate() {
-            return self.releases.make(caller, release).await;
+            return self.releases.execute(caller, release).await;
         }
         let mut released = ReleaseResult::default();
         for part in release.into_parts() {
-            released = self.releases.make(caller, part).await?;
+            released = self.releases.execute(caller, part).await?;
         }
         Ok(released)
     }
@@ -127,14 +149,14 @@ impl Store {
 ///
 /// # Errors
 /// The value is not a valid namespace ID.
-pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
+pub fn parse_namespace(text: Option<&str>) -> Result<NamespaceId> {
     let text = text.map(str::trim).unwrap_or_default();
     validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
     Ok(NamespaceId::new(text))
 }
 
 /// The key of a service that a specification refers to.
-pub(super) fn key_of(service: &ServiceRef) -> Result<ServiceKey> {
+pub(super) fn referenced_service_key(service: &ServiceRef) -> Result<ServiceKey> {
     let name = ServiceName {
         namespace: Some(&service.namespace),
         group: Some(&service.group),
@@ -144,7 +166,7 @@ pub(super) fn key_of(service: &ServiceRef) -> Result<ServiceKey> {
 }
 
 /// Builds an AI registry rejection error.
-pub(super) fn rejection(refusal: AiRejection, text: String) -> Error {
+pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
     Error::Ai { refusal, text }
 }
 
@@ -164,7 +186,7 @@ pub(super) fn check_version(version: &str) -> Result<()> {
 pub(super) async fn retry_on_conflict<T, F: Future<Output = Result<T>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T> {
-    for _ in 1..ATTEMPTS {
+    for _ in 1..CONFLICT_ATTEMPTS_MAX {
         match attempt().await {
             Err(Error::Conflict(_)) => {}
             result => return result,

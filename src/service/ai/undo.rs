@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use super::resources::Resources;
+use super::resources::AiResources;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unreadable;
-use crate::service::config::undo::{ReasonUses, UndoEffect, UndoItem};
+use crate::service::base::outcome::table_read_error;
+use crate::service::config::undo::{ReleasesByLogIndex, UndoEffect, UndoItem};
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
-use domain::ai::resource::{Key, Kind, Put, Resource, State};
+use domain::ai::resource::{AiResourceWrite, Key, Kind, Resource, State};
 use domain::config::has_reason;
 use domain::kinds::{Action, AuditSubject};
 use domain::model::NamespaceId;
@@ -19,16 +19,16 @@ use engine::clock;
 use engine::error::Result;
 
 /// Maximum number of recent audit rows that are searched for a release.
-const ROWS_MAX: usize = 100_000;
+const SCANNED_ROWS_MAX: usize = 100_000;
 
-impl Resources {
+impl AiResources {
     /// The releases with this reason that changed a prompt or a skill. Blocks the thread.
-    pub(in crate::service) fn with_reason(
+    pub(in crate::service) fn releases_with_reason(
         &self,
         namespace: Option<&NamespaceId>,
         reason: &str,
-    ) -> Result<ReasonUses> {
-        let mut found = ReasonUses::new();
+    ) -> Result<ReleasesByLogIndex> {
+        let mut found = ReleasesByLogIndex::new();
         self.for_each_change(namespace, |_, record| {
             if record.release != 0 && has_reason(&record.reason, reason) {
                 let release = (record.release, record.at_ms, record.user.clone());
@@ -53,7 +53,8 @@ impl Resources {
         })?;
         let mut planned = Vec::new();
         for (key, changes) in changed {
-            self.store.allow_read(caller, &key.namespace, &key.name)?;
+            self.store
+                .check_read_permission(caller, &key.namespace, &key.name)?;
             let before = self.applied.find(&key).unwrap_or_default();
             let (action, after) = match revert(&before, &changes) {
                 Ok(after) => (UndoEffect::Change, Some(after)),
@@ -67,7 +68,7 @@ impl Resources {
                 is_resource: true,
                 action,
             };
-            let put = after.map(|after| Put {
+            let put = after.map(|after| AiResourceWrite {
                 resource: Some(self.applied.with_current_description(&key, &before, after)),
                 key,
                 expected: before.revision,
@@ -85,22 +86,23 @@ impl Resources {
         mut found: impl FnMut(Key, &Record),
     ) -> Result<()> {
         let mut rows = 0;
-        let read = self.store.configs.state.audit(None, |_, record| {
-            let key = key_in(&record).filter(|key| namespace.is_none_or(|wanted| *wanted == key.namespace));
+        let read = self.store.configs.state.for_each_audit_row(None, |_, record| {
+            let key = resource_key_from_record(&record)
+                .filter(|key| namespace.is_none_or(|wanted| *wanted == key.namespace));
             if let Some(key) = key {
                 found(key, &record);
             }
             rows += 1;
-            match rows < ROWS_MAX {
+            match rows < SCANNED_ROWS_MAX {
                 true => ControlFlow::Continue(()),
                 false => ControlFlow::Break(()),
             }
         });
-        read.map_err(unreadable)
+        read.map_err(table_read_error)
     }
 }
 
-fn key_in(record: &Record) -> Option<Key> {
+fn resource_key_from_record(record: &Record) -> Option<Key> {
     let action = Action::from_name(&record.action)?;
     let kind = match action {
         Action::PromptChange | Action::PromptDelete => Kind::Prompt,
@@ -109,7 +111,7 @@ fn key_in(record: &Record) -> Option<Key> {
     };
     Some(Key {
         kind,
-        namespace: NamespaceId::new(AuditSubject::of(action, &record.target).namespace?),
+        namespace: NamespaceId::new(AuditSubject::from_audit_row(action, &record.target).namespace?),
         name: record.target.split_once('/')?.1.into(),
     })
 }

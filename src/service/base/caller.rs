@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::authorization::{Authorization, LoginRequirement};
-use super::routing::Routing;
-use domain::access::{ADMINISTRATOR, Account, Directory};
+use super::routing::ReleaseOptions;
+use domain::access::{ADMINISTRATOR_ROLE, Account, Directory};
 use domain::state::{Author, AuthorType};
 use engine::clock;
 
@@ -26,11 +26,11 @@ pub struct Caller {
     /// Client address for the config history, as reported by the client or by any proxy.
     pub ip: String,
     /// The API area of the request, which determines whether permissions are checked.
-    pub area: Area,
+    pub area: ApiArea,
     /// Set if rejections of this request must be recorded for `rnacos clients --refused`.
     pub asked: Option<Arc<RequestInfo>>,
     /// How the caller's changes are released.
-    pub routing: Routing,
+    pub routing: ReleaseOptions,
     /// Time that the request spent queued. It counts against the timeout of its writes.
     pub waited: Duration,
     /// Set for a request that may write, unless its area never requires a login.
@@ -40,7 +40,7 @@ pub struct Caller {
 impl Caller {
     /// Returns the caller that represents the sync from a remote registry. Only this caller may change read-only synced
     /// namespaces.
-    pub fn follower() -> Caller {
+    pub fn registry_sync() -> Caller {
         Caller {
             who: Identity::Follower,
             ..Caller::default()
@@ -48,7 +48,7 @@ impl Caller {
     }
 
     /// A caller whose change needs no permission, such as the first login of an external account.
-    pub(in crate::service) fn at(who: Identity, address: IpAddr) -> Caller {
+    pub(in crate::service) fn without_permission_check(who: Identity, address: IpAddr) -> Caller {
         Caller {
             who,
             address: Some(address),
@@ -86,7 +86,7 @@ impl Caller {
 
 /// Areas of the API that can be protected separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Area {
+pub enum ApiArea {
     /// Configs, services and locks, as used by applications.
     #[default]
     Applications,
@@ -120,7 +120,7 @@ pub enum Identity {
     /// A script or tool with an API token, by the name of the token.
     Token(Arc<str>),
     /// A program with a token of the identity provider.
-    Program(Program),
+    Program(OidcClient),
     /// Automation that presents the server identity from the settings. It has administrator permissions.
     Server,
     /// A local user with write access to the data directory of this node.
@@ -150,21 +150,21 @@ impl Identity {
                 let token = directory.token_by_user_name(name);
                 (None, token.map(|token| &*token.role))
             }
-            Identity::Server | Identity::Machine | Identity::Follower => (None, Some(ADMINISTRATOR)),
+            Identity::Server | Identity::Machine | Identity::Follower => (None, Some(ADMINISTRATOR_ROLE)),
             Identity::Nobody | Identity::Program(_) => (None, None),
         };
         let of_program: &[Arc<str>] = match self {
             Identity::Program(program) => &program.roles,
             _ => &[],
         };
-        let of_user = user.into_iter().flat_map(|user| directory.roles_of(user));
+        let of_user = user.into_iter().flat_map(|user| directory.user_roles(user));
         of_user.chain(role).chain(of_program.iter().map(AsRef::as_ref))
     }
 }
 
 /// A program that has presented a token of the identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
+pub struct OidcClient {
     /// `client NAME`, or `person NAME via CLIENT` for the token of a person. No user can have such a name.
     pub(in crate::service) name: Arc<str>,
     /// Provider and account ID of the person; `None` for the client's own token.
@@ -174,7 +174,7 @@ pub struct Program {
     pub(in crate::service) ends_s: u64,
 }
 
-impl Program {
+impl OidcClient {
     /// Whether the program acts on behalf of a locked user.
     pub(in crate::service) fn is_locked(&self, directory: &Directory) -> bool {
         let account = self.account.as_deref();

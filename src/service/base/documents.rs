@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::caller::Caller;
 use super::log::ReplicatedLog;
-use super::outcome::unexpected;
+use super::outcome::unexpected_outcome_error;
 use domain::kinds::document::{Document, DocumentSnapshot};
 use domain::state::{Command, Feature, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::error::{Error, Result};
@@ -37,7 +37,7 @@ impl Documents {
 
     /// The value of a document; `None` if there is none.
     pub(in crate::service) fn get<T: Document>(&self, key: &T::Key) -> Result<Option<T>> {
-        value(&self.current::<T>(key))
+        parse_document(&self.current::<T>(key))
     }
 
     /// Replaces a document with the result of `change`, or removes it for `None`. `change` is called again if there is
@@ -77,18 +77,18 @@ impl Documents {
         let command = Command::Naming(NamingCommand::SwitchPut {
             name: name.into(),
             value: value.into(),
-            expected: (self.state.has(Feature::CompareAndSet)).then(|| seen.md5()),
+            expected: (self.state.has_feature(Feature::CompareAndSet)).then(|| seen.md5()),
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(true),
             Outcome::CasMismatch => Ok(false),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 }
 
 /// The value of a document; `None` if there is none.
-pub(in crate::service) fn value<T: Document>(seen: &DocumentSnapshot) -> Result<Option<T>> {
+pub(in crate::service) fn parse_document<T: Document>(seen: &DocumentSnapshot) -> Result<Option<T>> {
     seen.value().map_err(|error| Error::Internal(error.to_string()))
 }
 

@@ -25,14 +25,14 @@ const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// Shared ReadIndex rounds, of which one runs at a time.
 #[derive(Debug, Default)]
-pub(crate) struct Freshness {
+pub(crate) struct ReadIndexBatcher {
     /// Number of ReadIndex rounds that have started.
     begun: AtomicU64,
-    rounds: watch::Sender<Rounds>,
+    rounds: watch::Sender<ReadIndexRounds>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Rounds {
+struct ReadIndexRounds {
     /// The last round whose index has been applied on this node.
     done: u64,
     is_running: bool,
@@ -40,25 +40,25 @@ struct Rounds {
     failed: Option<ReadError>,
 }
 
-impl Rounds {
+impl ReadIndexRounds {
     /// True if the leader is responding. Waiting callers will then be served soon, however busy this machine is.
     fn are_succeeding(&self) -> bool {
         self.done > 0 && self.failed.is_none()
     }
 }
 
-/// A point in time. After [`Freshness::since`] has returned, everything that any node could serve before this point is
+/// A point in time. After [`ReadIndexBatcher::wait_for_read_index`] has returned, everything that any node could serve before this point is
 /// visible on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment {
+pub struct ReadPoint {
     /// The first ReadIndex round that is guaranteed to start after this point in time.
     round: u64,
 }
 
-impl Freshness {
+impl ReadIndexBatcher {
     /// The current point in time. It must be taken before anything else is done for a request.
-    pub(crate) fn now(&self) -> Moment {
-        Moment {
+    pub(crate) fn now(&self) -> ReadPoint {
+        ReadPoint {
             round: self.begun.load(SeqCst) + 1,
         }
     }
@@ -75,9 +75,9 @@ impl Freshness {
     /// # Cancel safety
     /// If the caller that runs a round is dropped, the round does not count, and another waiting caller starts a new
     /// one.
-    pub(crate) async fn since<F>(
+    pub(crate) async fn wait_for_read_index<F>(
         &self,
-        moment: Moment,
+        moment: ReadPoint,
         deadline: Instant,
         round: impl FnOnce(Instant) -> F,
     ) -> Result<(), ReadError>
@@ -102,12 +102,12 @@ impl Freshness {
                 return turn.run(round(ends)).await;
             }
             // The current round may have begun too early for this caller, but the next one will not.
-            let patience = if succeed {
+            let timeout = if succeed {
                 2 * ROUND_TIMEOUT
             } else {
                 Duration::ZERO
             };
-            let ended = timeout_at(deadline + patience, rounds.changed()).await;
+            let ended = timeout_at(deadline + timeout, rounds.changed()).await;
             if ended.is_err() {
                 return Err(if succeed {
                     ReadError::Late
@@ -120,7 +120,7 @@ impl Freshness {
 
     /// Acquires the right to run the next round. `None` while another round is running, or if a completed one is
     /// sufficient for this caller.
-    fn try_start_round(&self, moment: Moment) -> Option<RoundGuard<'_>> {
+    fn try_start_round(&self, moment: ReadPoint) -> Option<RoundGuard<'_>> {
         let mut is_mine = false;
         self.rounds.send_if_modified(|rounds| {
             is_mine = !rounds.is_running && rounds.done < moment.round;
@@ -138,7 +138,7 @@ impl Freshness {
 
 /// Guard for a running round. Dropping it wakes all waiting callers.
 struct RoundGuard<'a> {
-    freshness: &'a Freshness,
+    freshness: &'a ReadIndexBatcher,
     number: u64,
     /// `None` if the caller that ran the round was dropped.
     outcome: Option<Result<(), ReadError>>,
@@ -179,30 +179,34 @@ mod tests {
         Duration::from_secs(1)
     }
 
-    fn soon() -> Instant {
+    fn near_deadline() -> Instant {
         clock::now() + short_timeout()
     }
 
     #[tokio::test(start_paused = true)]
     async fn round_serves_only_callers_that_arrived_before_it() {
-        let (freshness, rounds) = (Freshness::default(), Cell::new(0));
+        let (freshness, rounds) = (ReadIndexBatcher::default(), Cell::new(0));
         let round = |_ends| async {
             rounds.set(rounds.get() + 1);
             tokio::task::yield_now().await;
             Ok(())
         };
         let early = freshness.now();
-        let all = (0..3).map(|_| freshness.since(early, soon(), round));
+        let all = (0..3).map(|_| freshness.wait_for_read_index(early, near_deadline(), round));
         let [a, b, c]: [_; 3] = all.collect::<Vec<_>>().try_into().ok().unwrap();
         let late = async {
             // The round of the other three callers has started by now, so it is not sufficient for this caller.
-            freshness.since(freshness.now(), soon(), round).await
+            freshness
+                .wait_for_read_index(freshness.now(), near_deadline(), round)
+                .await
         };
         let (a, b, c, d) = tokio::join!(a, b, c, late);
         assert_eq!((a, b, c, d), (Ok(()), Ok(()), Ok(()), Ok(())));
         assert_eq!(rounds.get(), 2);
         assert_eq!(
-            freshness.since(early, soon(), |_| pending()).await,
+            freshness
+                .wait_for_read_index(early, near_deadline(), |_| pending())
+                .await,
             Ok(()),
             "known already"
         );
@@ -210,18 +214,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn failed_or_dropped_round_does_not_count() {
-        let freshness = Freshness::default();
+        let freshness = ReadIndexBatcher::default();
         let moment = freshness.now();
-        let failed = freshness.since(moment, soon(), |_| ready(Err(ReadError::Overloaded)));
+        let failed =
+            freshness.wait_for_read_index(moment, near_deadline(), |_| ready(Err(ReadError::Overloaded)));
         assert_eq!(failed.await, Err(ReadError::Overloaded));
-        let dropped = freshness.since(moment, soon(), |_| pending());
+        let dropped = freshness.wait_for_read_index(moment, near_deadline(), |_| pending());
         assert!(
             tokio::time::timeout(Duration::from_millis(1), dropped)
                 .await
                 .is_err()
         );
         let ran = Cell::new(false);
-        let again = freshness.since(moment, soon(), |_| async {
+        let again = freshness.wait_for_read_index(moment, near_deadline(), |_| async {
             ran.set(true);
             Ok(())
         });
@@ -231,10 +236,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn waiter_times_out_at_its_own_deadline() {
-        let freshness = Freshness::default();
+        let freshness = ReadIndexBatcher::default();
         let moment = freshness.now();
-        let stuck = freshness.since(moment, soon(), |_| pending());
-        let waits = freshness.since(moment, soon(), |_| ready(Ok(())));
+        let stuck = freshness.wait_for_read_index(moment, near_deadline(), |_| pending());
+        let waits = freshness.wait_for_read_index(moment, near_deadline(), |_| ready(Ok(())));
         tokio::select! {
             biased;
             _ = stuck => panic!("never ends"),
@@ -245,7 +250,7 @@ mod tests {
     /// Heavy load: each round takes longer than any caller would wait for a leader.
     #[tokio::test(start_paused = true)]
     async fn waiters_do_not_time_out_while_rounds_succeed() {
-        let (freshness, rounds) = (Freshness::default(), Cell::new(0));
+        let (freshness, rounds) = (ReadIndexBatcher::default(), Cell::new(0));
         let slow = |ends: Instant| {
             rounds.set(rounds.get() + 1);
             async move {
@@ -253,17 +258,19 @@ mod tests {
                 timeout_at(ends, done).await.map_err(|_late| ReadError::NoLeader)
             }
         };
-        let first = freshness.since(freshness.now(), clock::now() + 3 * short_timeout(), slow);
+        let first = freshness.wait_for_read_index(freshness.now(), clock::now() + 3 * short_timeout(), slow);
         assert_eq!(first.await, Ok(()));
         let all = (0..1_000).map(|number| {
             let (freshness, slow) = (&freshness, &slow);
             async move {
                 tokio::time::sleep(Duration::from_millis(number)).await;
-                freshness.since(freshness.now(), soon(), slow).await
+                freshness
+                    .wait_for_read_index(freshness.now(), near_deadline(), slow)
+                    .await
             }
         });
         let mut all: Vec<_> = all.map(Box::pin).collect();
-        let begun = clock::now();
+        let started = clock::now();
         let mut served = 0;
         std::future::poll_fn(|cx| {
             all.retain_mut(|one| match one.as_mut().poll(cx) {
@@ -286,6 +293,6 @@ mod tests {
             (1_000, 3),
             "one round for who came first, one for all others"
         );
-        assert!(begun.elapsed() <= Duration::from_millis(4_000));
+        assert!(started.elapsed() <= Duration::from_millis(4_000));
     }
 }

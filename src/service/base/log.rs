@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
-use super::routing::ReleaseSeries;
+use super::routing::MultiPartRelease;
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
 use domain::seeded::{self, Bug};
@@ -43,19 +43,20 @@ impl ReplicatedLog {
 
     /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
     pub(in crate::service) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
-        self.check_owner(caller, &command)?;
-        self.send(caller, self.author_of(caller, &command), command).await
+        self.check_command_locally_owned(caller, &command)?;
+        self.submit_command(caller, self.audit_author(caller, &command), command)
+            .await
     }
 
     /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later parts of a
     /// multi-part release wait until the first part has its ID.
-    pub(in crate::service) async fn propose_in(
+    pub(in crate::service) async fn propose_release_part(
         &self,
         caller: &Caller,
-        series: &ReleaseSeries,
+        series: &MultiPartRelease,
         command: Command,
     ) -> Result<Outcome> {
-        self.check_owner(caller, &command)?;
+        self.check_command_locally_owned(caller, &command)?;
         let mut id = series.id.lock().await;
         let author = Author {
             release: Some(id.unwrap_or_default()),
@@ -67,16 +68,21 @@ impl ReplicatedLog {
         };
         if id.is_some() {
             drop(id);
-            return self.send(caller, Some(author), command).await;
+            return self.submit_command(caller, Some(author), command).await;
         }
-        let outcome = self.send(caller, Some(author), command).await?;
+        let outcome = self.submit_command(caller, Some(author), command).await?;
         if let Outcome::Released(first) = outcome {
             *id = Some(first);
         }
         Ok(outcome)
     }
 
-    async fn send(&self, caller: &Caller, author: Option<Author>, command: Command) -> Result<Outcome> {
+    async fn submit_command(
+        &self,
+        caller: &Caller,
+        author: Option<Author>,
+        command: Command,
+    ) -> Result<Outcome> {
         // Subtract the queueing time from the timeout. Otherwise an SDK would retry a delayed write that is still in
         // progress.
         let left = self.write_timeout.saturating_sub(caller.waited);
@@ -103,27 +109,27 @@ impl ReplicatedLog {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
-        if !self.state.has(Feature::AccessRevisions) || seeded::has(Bug::RevokedWrites) {
+        if !self.state.has_feature(Feature::AccessRevisions) || seeded::is_enabled(Bug::RevokedWrites) {
             return Ok(None);
         }
-        let directory = self.state.access();
-        authorization.confirm(&caller.who, command, &directory)?;
+        let directory = self.state.access_directory();
+        authorization.recheck_write(&caller.who, command, &directory)?;
         Ok(Some(directory.revision()))
     }
 
     /// The author, if the audit log or an approval rule needs one. The server's own actions are not audited.
-    fn author_of(&self, caller: &Caller, command: &Command) -> Option<Author> {
+    fn audit_author(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
         let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
         let is_audited = (caller.address.is_some() || is_copy)
-            && Feature::AuditLog.is_enabled_at(level)
-            && command.is_administration();
+            && Feature::AuditLog.is_enabled_at_level(level)
+            && command.is_administrative_change();
         let is_proposal = matches!(command, Command::Proposal(_));
         let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
         if !(is_audited || is_proposal || is_guarded) {
             return None;
         }
-        if Feature::AuditReasons.is_enabled_at(level) {
+        if Feature::AuditReasons.is_enabled_at_level(level) {
             return Some(caller.author());
         }
         // Older nodes do not support these fields.
@@ -135,7 +141,7 @@ impl ReplicatedLog {
     }
 
     /// Rejects commands that change read-only namespaces synced from another site.
-    fn check_owner(&self, caller: &Caller, command: &Command) -> Result<()> {
+    fn check_command_locally_owned(&self, caller: &Caller, command: &Command) -> Result<()> {
         match self.state.sync_task() {
             Some(task) if task.is_read_only => {
                 let changed = command.changed_namespaces();
@@ -174,13 +180,16 @@ impl ReplicatedLog {
         command: &Command,
     ) -> Result<Option<Outcome>> {
         self.catch_up().await?;
-        self.check_owner(caller, command)?;
+        self.check_command_locally_owned(caller, command)?;
         let author = caller.author();
         self.consensus.check(Some(&author), command)?;
         let is_emergency = author.standing == AuthorType::Person
             && !author.emergency.is_empty()
-            && self.state.access().has_role(&author.user, EMERGENCY_ROLE);
-        if self.state.approval_rules().require_approval_for(command) && !is_emergency {
+            && self
+                .state
+                .access_directory()
+                .has_role(&author.user, EMERGENCY_ROLE);
+        if self.state.approval_rules().command_requires_approval(command) && !is_emergency {
             return Ok(Some(Outcome::ApprovalMissing));
         }
         Ok(self.state.predict_rejection(command))
@@ -197,8 +206,8 @@ impl ReplicatedLog {
     }
 
     /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
-    pub(in crate::service) fn require(&self, feature: Feature, what: &str) -> Result<()> {
-        if self.state.has(feature) {
+    pub(in crate::service) fn require_feature(&self, feature: Feature, what: &str) -> Result<()> {
+        if self.state.has_feature(feature) {
             return Ok(());
         }
         let level = feature.level();

@@ -38,12 +38,12 @@ pub struct ThisNode {
     /// Maximum number of HTTP connections.
     pub connections_max: usize,
     /// The proxies and web sites that this node trusts.
-    pub trusted: Trusted,
+    pub trusted: TrustedSources,
 }
 
 /// The proxies, origins and host names that a node trusts.
 #[derive(Debug)]
-pub struct Trusted {
+pub struct TrustedSources {
     /// Proxies and NAT gateways that may report the client address of a request.
     pub proxies: Vec<Subnet>,
     /// Origins of other sites whose pages may write without a login.
@@ -80,7 +80,10 @@ impl ThisNode {
                 title: settings.cluster.name.clone(),
                 colour: settings.cluster.colour.clone(),
             },
-            address: format!("{}:{http_port}", host_of(&settings.cluster.node_address)),
+            address: format!(
+                "{}:{http_port}",
+                host_from_address(&settings.cluster.node_address)
+            ),
             http_port,
             scheme: if settings.network.http_tls_required {
                 "https"
@@ -93,7 +96,7 @@ impl ThisNode {
             writer,
             started: clock::now(),
             connections_max: settings.network.connections_max,
-            trusted: Trusted {
+            trusted: TrustedSources {
                 proxies: settings.network.trusted_proxies.clone(),
                 origins: settings.network.allowed_origins.clone(),
                 hosts: settings.network.allowed_hosts.clone(),
@@ -123,13 +126,13 @@ impl ThisNode {
 
     /// Name of the console's cookie. It contains the cluster, because browsers share cookies between the ports of a
     /// host.
-    pub fn session_name(&self) -> String {
+    pub fn session_cookie_name(&self) -> String {
         format!("rnacos-{}", self.cluster_name())
     }
 
     /// The directory for a temporary file of this size. `None` if the disk has too little space for the file and the
     /// data that may be stored from it.
-    pub fn temp_dir_for(&self, bytes: u64) -> Option<&Path> {
+    pub fn temp_dir_with_free_space(&self, bytes: u64) -> Option<&Path> {
         let needed = 2 * bytes + FREE_BYTES_MIN;
         let free = self.writer.free_bytes.load(Ordering::Relaxed);
         (free >= needed).then_some(&*self.folder)
@@ -156,6 +159,6 @@ impl ThisNode {
     }
 }
 
-fn host_of(address: &str) -> &str {
+fn host_from_address(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host)
 }

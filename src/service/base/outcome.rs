@@ -4,7 +4,7 @@ use domain::state::{Outcome, ReadError};
 use engine::error::Error;
 
 /// The error for an outcome that the command cannot have.
-pub(in crate::service) fn unexpected(outcome: Outcome) -> Error {
+pub(in crate::service) fn unexpected_outcome_error(outcome: Outcome) -> Error {
     match outcome {
         Outcome::Unknown => Error::from(engine::consensus::ProposeError::Unknown),
         Outcome::ApprovalMissing => Error::NeedsApproval,
@@ -14,7 +14,7 @@ pub(in crate::service) fn unexpected(outcome: Outcome) -> Error {
 }
 
 /// The error for tables that cannot be read.
-pub(in crate::service) fn unreadable(error: ReadError) -> Error {
+pub(in crate::service) fn table_read_error(error: ReadError) -> Error {
     match error {
         ReadError::Reloading => Error::Unavailable(error.to_string()),
         other => Error::Internal(other.to_string()),

@@ -43,10 +43,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 
-const LOADING: u8 = 0;
-const NAMING: u8 = 1;
-const LEADERLESS: u8 = 2;
-const CURRENT: u8 = 3;
+const STAGE_LOADING: u8 = 0;
+const STAGE_NAMING_ONLY: u8 = 1;
+const STAGE_LEADERLESS: u8 = 2;
+const STAGE_UP_TO_DATE: u8 = 3;
 
 /// Tracks whether the state of this node is up to date.
 #[derive(Debug, Default)]
@@ -73,7 +73,7 @@ impl Readiness {
 
     /// True while clients may not connect yet.
     pub fn is_loading(&self) -> bool {
-        self.stage() == LOADING
+        self.stage() == STAGE_LOADING
     }
 
     /// Returns the replica state that is reported to operators and peers.
@@ -82,7 +82,7 @@ impl Readiness {
             ReplicaState::Lagging
         } else if !self.has_caught_up() {
             ReplicaState::Starting
-        } else if self.is(Staleness::None) {
+        } else if self.has_staleness(Staleness::None) {
             ReplicaState::Current
         } else {
             ReplicaState::Isolated
@@ -91,18 +91,19 @@ impl Readiness {
 
     /// True once this node has everything that was acknowledged before its start.
     pub fn has_caught_up(&self) -> bool {
-        self.stage() == CURRENT
+        self.stage() == STAGE_UP_TO_DATE
     }
 
     /// Whether this node may return "not found": it has caught up, and knows of no entry that it is missing.
     pub fn is_current(&self) -> bool {
-        self.has_caught_up() && (self.is(Staleness::None) || self.is(Staleness::Isolated))
+        self.has_caught_up()
+            && (self.has_staleness(Staleness::None) || self.has_staleness(Staleness::Isolated))
     }
 
     /// True while clients are better served by another node. A node that does not serve replicated data yet counts as
     /// starting, not as lagging.
     pub fn is_lagging(&self) -> bool {
-        self.is(Staleness::Lagging) && self.stage() >= LEADERLESS
+        self.has_staleness(Staleness::Lagging) && self.stage() >= STAGE_LEADERLESS
     }
 
     /// Rejects a request if this node is lagging, so that the client tries another node.
@@ -120,7 +121,7 @@ impl Readiness {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn until_lagging(&self) -> Error {
+    pub async fn wait_until_lagging(&self) -> Error {
         loop {
             let notified = self.lagging.notified();
             if self.is_lagging() {
@@ -130,7 +131,7 @@ impl Readiness {
         }
     }
 
-    fn is(&self, staleness: Staleness) -> bool {
+    fn has_staleness(&self, staleness: Staleness) -> bool {
         self.staleness.load(Ordering::Acquire) == staleness as u8
     }
 
@@ -147,7 +148,7 @@ impl Readiness {
     /// # Errors
     /// This node is still starting.
     pub fn check_log_readable(&self) -> Result<()> {
-        if self.stage() >= LEADERLESS {
+        if self.stage() >= STAGE_LEADERLESS {
             return Ok(());
         }
         Err(Error::Unavailable(
@@ -184,12 +185,12 @@ impl Readiness {
 
     /// Marks this node as up to date.
     pub(crate) fn set_current(&self) {
-        self.advance_stage(CURRENT);
+        self.advance_stage(STAGE_UP_TO_DATE);
     }
 
     /// Allows clients to connect, while replicated data is not available yet.
-    pub(crate) fn set_naming(&self) {
-        self.advance_stage(NAMING);
+    pub(crate) fn set_naming_only(&self) {
+        self.advance_stage(STAGE_NAMING_ONLY);
     }
 
     /// Catches up with the leader and sets the stages; returns when this node is up to date. `committed` is the index
@@ -198,16 +199,16 @@ impl Readiness {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn run(&self, consensus: &Handle, read_timeout: Duration, committed: Index) {
-        let began = clock::now();
-        let (mut applied, mut moved) = (consensus.applied(), began);
+        let started = clock::now();
+        let (mut applied, mut moved) = (consensus.applied(), started);
         loop {
             // A node without data may be about to join a cluster that knows more.
             if consensus.applied().0 > 0 {
-                self.set_naming();
+                self.set_naming_only();
             }
             if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
                 tracing::info!(
-                    ms = began.elapsed().as_millis() as u64,
+                    ms = started.elapsed().as_millis() as u64,
                     "caught up with the leader"
                 );
                 return self.set_current();
@@ -217,10 +218,10 @@ impl Readiness {
             }
             let leader = consensus.status().raft.leader;
             let until = match leader {
-                None => began + LEADER_WAIT_TIMEOUT,
+                None => started + LEADER_WAIT_TIMEOUT,
                 Some(_) => moved + NO_PROGRESS_TIMEOUT,
             };
-            if clock::now() >= until && self.stage() == NAMING {
+            if clock::now() >= until && self.stage() == STAGE_NAMING_ONLY {
                 let why = match leader {
                     None => "no leader found",
                     Some(_) => "no updates received from the leader",
@@ -230,7 +231,7 @@ impl Readiness {
                 let _stopping = consensus
                     .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)
                     .await;
-                self.advance_stage(LEADERLESS);
+                self.advance_stage(STAGE_LEADERLESS);
             }
             sleep(RETRY_DELAY).await;
         }

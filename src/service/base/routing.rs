@@ -8,7 +8,7 @@ use domain::access::Action;
 
 /// Options for how a release is committed. The default is to commit immediately, as for an SDK publish.
 #[derive(Clone, Debug, Default)]
-pub struct Routing {
+pub struct ReleaseOptions {
     /// The reason, for the history and for approvers.
     pub reason: String,
     /// Why the release cannot wait for approvals; empty if it is not an emergency.
@@ -18,17 +18,17 @@ pub struct Routing {
     /// If true, nothing is changed, and the result says what would happen.
     pub is_dry_run: bool,
     /// Set if the caller needs the ID of its release, or if the release spans several log entries.
-    pub series: Option<ReleaseSeries>,
+    pub series: Option<MultiPartRelease>,
 }
 
-impl Routing {
+impl ReleaseOptions {
     /// Whether a successful release takes effect immediately.
     pub fn is_immediate(&self) -> bool {
         self.proposal.is_none() && !self.is_dry_run
     }
 
     /// The permission that these options require: read for an unscheduled proposal, and write otherwise.
-    pub fn action(&self) -> Action {
+    pub fn required_action(&self) -> Action {
         match self.proposal {
             Some(ProposalOptions { at_ms: None, .. }) => Action::Read,
             _ => Action::Write,
@@ -42,12 +42,12 @@ pub struct ProposalOptions {
     /// Scheduled publish time, as Unix time in milliseconds; `None` for manual publishing.
     pub at_ms: Option<i64>,
     /// The open proposal to revise with these changes; `None` to open a new one.
-    pub replaces: Option<Revision>,
+    pub replaces: Option<ProposalRevision>,
 }
 
 /// The revision of a proposal that the caller has seen.
 #[derive(Clone, Copy, Debug)]
-pub struct Revision {
+pub struct ProposalRevision {
     /// Number of the proposal.
     pub id: u64,
     /// The revision that was seen.
@@ -57,21 +57,21 @@ pub struct Revision {
 /// A release in several parts that share one ID, the log index of the first part. The ID is `None` until that part is
 /// committed.
 #[derive(Clone, Debug, Default)]
-pub struct ReleaseSeries {
+pub struct MultiPartRelease {
     pub(in crate::service) id: Arc<Mutex<Option<u64>>>,
     /// The ID that the caller has specified.
     pub(in crate::service) claimed: Option<u64>,
 }
 
-impl ReleaseSeries {
+impl MultiPartRelease {
     /// The release ID, once the first part is committed.
     pub async fn id(&self) -> Option<u64> {
         *self.id.lock().await
     }
 
     /// Continues the release with this ID, or starts a new one.
-    pub fn of(id: Option<u64>) -> ReleaseSeries {
-        ReleaseSeries {
+    pub fn from_id(id: Option<u64>) -> MultiPartRelease {
+        MultiPartRelease {
             id: Arc::new(Mutex::new(id)),
             claimed: id,
         }

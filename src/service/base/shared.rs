@@ -13,7 +13,7 @@ use engine::shutdown::Shutdown;
 
 /// Dependencies that most services share.
 #[derive(Clone, Debug)]
-pub struct Shared {
+pub struct SharedDependencies {
     /// The replicated log, for writes and linearizable reads.
     pub log: ReplicatedLog,
     /// The replicated state, for local reads.

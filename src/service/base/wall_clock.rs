@@ -26,20 +26,20 @@ const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
 
 /// A wall clock at an instant of the local monotonic clock.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::service) struct Reading {
+pub(in crate::service) struct ClockReading {
     pub(in crate::service) wall_ms: i64,
     pub(in crate::service) at: Instant,
 }
 
-impl Reading {
-    fn local() -> Reading {
-        Reading {
+impl ClockReading {
+    fn local() -> ClockReading {
+        ClockReading {
             wall_ms: clock::wall_ms(),
             at: clock::now(),
         }
     }
 
-    fn extrapolated(self, to: Instant) -> i64 {
+    fn extrapolate_ms(self, to: Instant) -> i64 {
         let passed_ms = to.saturating_duration_since(self.at).as_millis();
         self.wall_ms
             .saturating_add(i64::try_from(passed_ms).unwrap_or(i64::MAX))
@@ -48,7 +48,7 @@ impl Reading {
 
 /// The result of comparing this node's clock with those of the members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ClockStatus {
     /// A majority of the voters agrees with the local clock.
     Confirmed,
     /// Too few members have responded, but those that have agree with the local clock.
@@ -59,13 +59,13 @@ pub enum Verdict {
     Wrong(Vec<NodeId>),
 }
 
-impl Verdict {
+impl ClockStatus {
     /// The value of the metric `rnacos_clock_mismatch`.
     pub fn severity(&self) -> u64 {
         match self {
-            Verdict::Confirmed | Verdict::Unconfirmed => 0,
-            Verdict::Disputed => 1,
-            Verdict::Wrong(_) => 2,
+            ClockStatus::Confirmed | ClockStatus::Unconfirmed => 0,
+            ClockStatus::Disputed => 1,
+            ClockStatus::Wrong(_) => 2,
         }
     }
 }
@@ -74,7 +74,7 @@ impl Verdict {
 #[derive(Debug)]
 pub struct WallClock {
     consensus: Handle,
-    history: Mutex<History>,
+    history: Mutex<ClockHistory>,
 }
 
 impl WallClock {
@@ -83,27 +83,27 @@ impl WallClock {
         let here = consensus.status().identity.id;
         WallClock {
             consensus,
-            history: Mutex::new(History::new(here, Reading::local())),
+            history: Mutex::new(ClockHistory::new(here, ClockReading::local())),
         }
     }
 
     /// Stores the members' clock readings from one round of peer queries.
-    pub(in crate::service) fn record(&self, readings: impl Iterator<Item = (NodeId, Reading)>) {
+    pub(in crate::service) fn record(&self, readings: impl Iterator<Item = (NodeId, ClockReading)>) {
         self.history().members.extend(readings);
     }
 
     /// The current result of the clock comparison.
-    pub fn verdict(&self) -> Verdict {
+    pub fn status(&self) -> ClockStatus {
         self.check().verdict
     }
 
     /// Unix time in milliseconds, unless the clock is wrong or must be compared again first.
-    pub fn trusted_ms(&self) -> Option<i64> {
+    pub fn trusted_now_ms(&self) -> Option<i64> {
         self.check().trusted_ms
     }
 
     /// As [`WallClock::trusted_ms`], and only if this process has seen no jump within the last hour.
-    pub fn settled_ms(&self) -> Option<i64> {
+    pub fn settled_now_ms(&self) -> Option<i64> {
         let check = self.check();
         check
             .trusted_ms
@@ -112,20 +112,20 @@ impl WallClock {
 
     /// Like [`WallClock::trusted_ms`], but only if the clock has run for `time` without a jump. Startup counts as a
     /// jump, because a wrong clock is often corrected while the machine boots.
-    pub fn stable_ms(&self, time: Duration) -> Option<i64> {
+    pub fn stable_now_ms(&self, time: Duration) -> Option<i64> {
         let check = self.check();
         check
             .trusted_ms
             .filter(|_| check.since_jump.unwrap_or(check.since_start) >= time)
     }
 
-    fn check(&self) -> Check {
+    fn check(&self) -> ClockCheck {
         let status = self.consensus.status();
         let mut history = self.history();
-        let now = Reading::local();
-        if seeded::has(Bug::ClockTrusted) {
-            let (verdict, trusted_ms) = (Verdict::Confirmed, Some(now.wall_ms));
-            return Check {
+        let now = ClockReading::local();
+        if seeded::is_enabled(Bug::ClockTrusted) {
+            let (verdict, trusted_ms) = (ClockStatus::Confirmed, Some(now.wall_ms));
+            return ClockCheck {
                 verdict,
                 trusted_ms,
                 since_jump: None,
@@ -135,15 +135,15 @@ impl WallClock {
         history.check(now, &status.raft.configuration)
     }
 
-    fn history(&self) -> MutexGuard<'_, History> {
+    fn history(&self) -> MutexGuard<'_, ClockHistory> {
         self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The result of checking one reading of the local clock.
 #[derive(Debug)]
-struct Check {
-    verdict: Verdict,
+struct ClockCheck {
+    verdict: ClockStatus,
     trusted_ms: Option<i64>,
     since_jump: Option<Duration>,
     since_start: Duration,
@@ -151,20 +151,20 @@ struct Check {
 
 /// The clock readings collected so far. Performs no I/O.
 #[derive(Debug)]
-struct History {
+struct ClockHistory {
     here: NodeId,
     started: Instant,
-    last: Reading,
+    last: ClockReading,
     jumped: Option<Instant>,
     /// Start of the period in which no majority has confirmed or refuted the local clock.
     undecided: Option<Instant>,
     /// The newest reading of each member.
-    members: BTreeMap<NodeId, Reading>,
+    members: BTreeMap<NodeId, ClockReading>,
 }
 
-impl History {
-    fn new(here: NodeId, first: Reading) -> History {
-        History {
+impl ClockHistory {
+    fn new(here: NodeId, first: ClockReading) -> ClockHistory {
+        ClockHistory {
             here,
             started: first.at,
             last: first,
@@ -174,56 +174,56 @@ impl History {
         }
     }
 
-    fn check(&mut self, now: Reading, voters: &Configuration) -> Check {
-        if !agree(
-            std::mem::replace(&mut self.last, now).extrapolated(now.at),
+    fn check(&mut self, now: ClockReading, voters: &Configuration) -> ClockCheck {
+        if !clocks_agree(
+            std::mem::replace(&mut self.last, now).extrapolate_ms(now.at),
             now.wall_ms,
         ) {
             (self.jumped, self.undecided) = (Some(now.at), None);
         }
         self.members
             .retain(|_, reading| now.at < reading.at + READING_AGE_MAX);
-        let verdict = self.judge(now, voters);
-        let is_undecided = matches!(verdict, Verdict::Unconfirmed | Verdict::Disputed);
+        let verdict = self.compare_with_voters(now, voters);
+        let is_undecided = matches!(verdict, ClockStatus::Unconfirmed | ClockStatus::Disputed);
         self.undecided = is_undecided.then(|| self.undecided.unwrap_or(now.at));
         let has_waited = self
             .undecided
             .is_some_and(|since| now.at - since >= MAJORITY_TIMEOUT);
-        Check {
-            trusted_ms: (verdict == Verdict::Confirmed || has_waited).then_some(now.wall_ms),
+        ClockCheck {
+            trusted_ms: (verdict == ClockStatus::Confirmed || has_waited).then_some(now.wall_ms),
             verdict,
             since_jump: self.jumped.map(|jumped| now.at - jumped),
             since_start: now.at - self.started,
         }
     }
 
-    fn judge(&self, now: Reading, voters: &Configuration) -> Verdict {
+    fn compare_with_voters(&self, now: ClockReading, voters: &Configuration) -> ClockStatus {
         let times = self
             .members
             .iter()
-            .map(|(id, reading)| (*id, reading.extrapolated(now.at)));
-        let (agreeing, others): (Vec<_>, Vec<_>) = times.partition(|(_, ms)| agree(*ms, now.wall_ms));
+            .map(|(id, reading)| (*id, reading.extrapolate_ms(now.at)));
+        let (agreeing, others): (Vec<_>, Vec<_>) = times.partition(|(_, ms)| clocks_agree(*ms, now.wall_ms));
         if voters.has_quorum(|id| id == self.here || agreeing.iter().any(|(member, _)| *member == id)) {
-            return Verdict::Confirmed;
+            return ClockStatus::Confirmed;
         }
         for (_, reference_ms) in &others {
             let group = others
                 .iter()
-                .filter(|(id, ms)| voters.is_voter(*id) && agree(*ms, *reference_ms));
+                .filter(|(id, ms)| voters.is_voter(*id) && clocks_agree(*ms, *reference_ms));
             let group: Vec<NodeId> = group.map(|(id, _)| *id).collect();
             if voters.has_quorum(|id| group.contains(&id)) {
-                return Verdict::Wrong(group);
+                return ClockStatus::Wrong(group);
             }
         }
         if others.is_empty() {
-            Verdict::Unconfirmed
+            ClockStatus::Unconfirmed
         } else {
-            Verdict::Disputed
+            ClockStatus::Disputed
         }
     }
 }
 
-fn agree(one_ms: i64, other_ms: i64) -> bool {
+fn clocks_agree(one_ms: i64, other_ms: i64) -> bool {
     one_ms.abs_diff(other_ms) <= TOLERANCE_MS
 }
 
@@ -235,15 +235,15 @@ mod tests {
 
     /// Node 1 of a cluster.
     struct Node {
-        history: History,
+        history: ClockHistory,
         voters: Configuration,
         /// The true time.
-        now: Reading,
+        now: ClockReading,
     }
 
     impl Node {
-        fn among(voters: u64) -> Node {
-            let now = Reading {
+        fn with_voters(voters: u64) -> Node {
+            let now = ClockReading {
                 wall_ms: 50 * YEAR_MS,
                 at: clock::now(),
             };
@@ -252,22 +252,22 @@ mod tests {
                 ..Configuration::default()
             };
             Node {
-                history: History::new(NodeId(1), now),
+                history: ClockHistory::new(NodeId(1), now),
                 voters,
                 now,
             }
         }
 
-        fn reading(&self, error_ms: i64) -> Reading {
-            Reading {
+        fn reading(&self, error_ms: i64) -> ClockReading {
+            ClockReading {
                 wall_ms: self.now.wall_ms + error_ms,
                 ..self.now
             }
         }
 
         /// Advances one second, in which nodes 2, 3, … respond with these clock errors. Then checks the local clock.
-        fn round(&mut self, own_error_ms: i64, errors_ms: &[i64]) -> Check {
-            self.now = Reading {
+        fn run_round(&mut self, own_error_ms: i64, errors_ms: &[i64]) -> ClockCheck {
+            self.now = ClockReading {
                 wall_ms: self.now.wall_ms + 1_000,
                 at: self.now.at + Duration::from_secs(1),
             };
@@ -281,33 +281,33 @@ mod tests {
     #[test]
     fn jump_is_detected_before_next_peer_query() {
         for error_ms in [YEAR_MS, -YEAR_MS, 62_000] {
-            let mut node = Node::among(3);
-            assert!(node.round(0, &[0, 0]).trusted_ms.is_some());
-            let check = node.round(error_ms, &[]);
-            assert_eq!(check.verdict, Verdict::Wrong(vec![NodeId(2), NodeId(3)]));
+            let mut node = Node::with_voters(3);
+            assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
+            let check = node.run_round(error_ms, &[]);
+            assert_eq!(check.verdict, ClockStatus::Wrong(vec![NodeId(2), NodeId(3)]));
             assert_eq!(check.trusted_ms, None);
-            assert!((0..100).all(|_| node.round(error_ms, &[0, 0]).trusted_ms.is_none()));
-            assert!(node.round(0, &[0, 0]).trusted_ms.is_some());
+            assert!((0..100).all(|_| node.run_round(error_ms, &[0, 0]).trusted_ms.is_none()));
+            assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
         }
     }
 
     #[test]
     fn one_wrong_follower_and_small_differences_do_not_matter() {
-        let mut node = Node::among(3);
-        assert_eq!(node.round(0, &[YEAR_MS, 0]).verdict, Verdict::Confirmed);
-        assert_eq!(node.round(50_000, &[0, 0]).verdict, Verdict::Confirmed);
+        let mut node = Node::with_voters(3);
+        assert_eq!(node.run_round(0, &[YEAR_MS, 0]).verdict, ClockStatus::Confirmed);
+        assert_eq!(node.run_round(50_000, &[0, 0]).verdict, ClockStatus::Confirmed);
     }
 
     #[test]
     fn node_uses_own_clock_after_majority_timeout() {
         for (errors_ms, verdict) in [
-            (&[YEAR_MS, -YEAR_MS][..], Verdict::Disputed),
-            (&[YEAR_MS], Verdict::Disputed),
-            (&[], Verdict::Unconfirmed),
+            (&[YEAR_MS, -YEAR_MS][..], ClockStatus::Disputed),
+            (&[YEAR_MS], ClockStatus::Disputed),
+            (&[], ClockStatus::Unconfirmed),
         ] {
-            let mut node = Node::among(3);
-            assert!((0..5).all(|_| node.round(0, errors_ms).trusted_ms.is_none()));
-            let check = node.round(0, errors_ms);
+            let mut node = Node::with_voters(3);
+            assert!((0..5).all(|_| node.run_round(0, errors_ms).trusted_ms.is_none()));
+            let check = node.run_round(0, errors_ms);
             assert_eq!(
                 (check.verdict, check.trusted_ms),
                 (verdict, Some(node.now.wall_ms))
@@ -317,10 +317,13 @@ mod tests {
 
     #[test]
     fn single_node_notices_each_jump() {
-        let mut node = Node::among(1);
-        assert_eq!(node.round(0, &[]).since_jump, None);
-        assert_eq!(node.round(YEAR_MS, &[]).since_jump, Some(Duration::ZERO));
-        assert_eq!(node.round(YEAR_MS, &[]).since_jump, Some(Duration::from_secs(1)));
-        assert_eq!(node.round(0, &[]).since_jump, Some(Duration::ZERO));
+        let mut node = Node::with_voters(1);
+        assert_eq!(node.run_round(0, &[]).since_jump, None);
+        assert_eq!(node.run_round(YEAR_MS, &[]).since_jump, Some(Duration::ZERO));
+        assert_eq!(
+            node.run_round(YEAR_MS, &[]).since_jump,
+            Some(Duration::from_secs(1))
+        );
+        assert_eq!(node.run_round(0, &[]).since_jump, Some(Duration::ZERO));
     }
 }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::busiest::{ClientCounterKey, ClientRequestStats};
 use domain::overload::{AdmissionController, AdmissionDecision, Limit, LoadLevel, ThrottleReason, WAIT_MAX};
-pub use domain::overload::{COST_BYTES, Client, Request};
+pub use domain::overload::{Client, RESPONSE_BYTES_PER_COST_UNIT, Request};
 use engine::addresses::{ConnectionsByAddress, CountedConnection};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -28,9 +28,9 @@ const QUEUED_PER_CONNECTION_MAX: usize = 64;
 /// exempt.
 const QUEUED_BYTES_MAX: usize = 128 << 20;
 /// Memory overhead of a queued request, excluding its body, in bytes.
-const REQUEST_BYTES: usize = 4 << 10;
+const REQUEST_OVERHEAD_BYTES: usize = 4 << 10;
 /// A request that is admitted this long after [`WAIT_MAX`] is rejected, because its client may already be retrying it.
-const LATE_MAX: Duration = Duration::from_millis(250);
+const ADMISSION_LATENESS_MAX: Duration = Duration::from_millis(250);
 /// Maximum number of health checks, and of other exempt requests, per connection per second. Additional ones are
 /// treated as ordinary requests.
 const PROBES_MAX: u32 = 10;
@@ -82,19 +82,19 @@ pub struct AdmissionPermit<'a> {
     /// True if the permit must be held until the request completes. Otherwise it is dropped once the request has
     /// started.
     pub lasts: bool,
-    _kept: Option<(tokio::sync::MutexGuard<'a, ()>, Queued<'a>)>,
+    _kept: Option<(tokio::sync::MutexGuard<'a, ()>, QueuedRequestGuard<'a>)>,
 }
 
-/// Numbers of delayed and rejected requests, in the order of [`REASONS`].
+/// Numbers of delayed and rejected requests, in the order of [`THROTTLE_REASONS`].
 #[derive(Debug, Default)]
 pub(super) struct ThrottleCounts {
     pub(super) delayed: [AtomicU64; 4],
     pub(super) shed: [AtomicU64; 3],
 }
 
-const REASONS: [&str; 4] = ["pressure", "limit", "expensive", "observed"];
-pub(super) const EXPENSIVE: usize = 2;
-const OBSERVED: usize = 3;
+const THROTTLE_REASONS: [&str; 4] = ["pressure", "limit", "expensive", "observed"];
+pub(super) const EXPENSIVE_REASON_INDEX: usize = 2;
+const OBSERVE_ONLY_REASON_INDEX: usize = 3;
 
 /// Admission control for this node.
 #[derive(Debug)]
@@ -141,7 +141,7 @@ impl Admission {
     }
 
     /// True while this node is overloaded.
-    pub fn has_pressure(&self) -> bool {
+    pub fn is_overloaded(&self) -> bool {
         self.has_pressure.load(Relaxed)
     }
 
@@ -151,16 +151,16 @@ impl Admission {
     /// The address has too many connections. The connection must be closed.
     pub fn check_connection(
         &self,
-        seat: &ConnectionSlot,
+        slot: &ConnectionSlot,
         tally: impl FnOnce() -> ClientCounterKey,
     ) -> Result<()> {
         if !self.is_needed() {
             return Ok(());
         }
-        let (address, place) = (seat.held.address(), seat.held.rank());
-        let verdict = self.gate().decide_connection(address, place);
+        let (address, place) = (slot.held.address(), slot.held.rank());
+        let verdict = self.lock_controller().admit_connection(address, place);
         if verdict != AdmissionDecision::Go {
-            self.record_verdict(verdict, tally());
+            self.record_decision(verdict, tally());
         }
         let AdmissionDecision::Refuse(reason @ ThrottleReason::Limit(number)) = verdict else {
             return Ok(());
@@ -172,13 +172,13 @@ impl Admission {
     }
 
     /// True if the request is treated as exempt, because its connection has not exceeded the quota for this second.
-    pub fn try_exempt(&self, seat: &ConnectionSlot, lifeline: ExemptRequest) -> bool {
+    pub fn try_exempt(&self, slot: &ConnectionSlot, exempt: ExemptRequest) -> bool {
         let second = self.since_start(clock::now()).as_secs();
-        let mut counted = seat.lifelines.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counted = slot.lifelines.lock().unwrap_or_else(PoisonError::into_inner);
         if counted.0 != second {
             *counted = (second, [0; 2]);
         }
-        let (count, max) = match (lifeline, &mut counted.1) {
+        let (count, max) = match (exempt, &mut counted.1) {
             (ExemptRequest::Probe, [probes, _]) => (probes, PROBES_MAX),
             (ExemptRequest::Upkeep, [_, others]) => (others, EXEMPT_REQUESTS_MAX),
         };
@@ -192,44 +192,46 @@ impl Admission {
     /// The request is rejected and must not be executed.
     pub async fn admit<'a>(
         &'a self,
-        seat: &'a ConnectionSlot,
+        slot: &'a ConnectionSlot,
         arrival: &PendingRequest<'_>,
     ) -> Result<AdmissionPermit<'a>> {
         let arrived = clock::now();
         match arrival.lifeline {
             None => {}
-            Some(ExemptRequest::Upkeep) if seat.queued_writes.load(Acquire) > 0 => {
-                let queued = Queued::new(self, seat, arrival);
-                let kept = unconstrained(seat.turn.lock()).await;
-                return Ok(AdmissionPermit::after(arrived, false, kept, queued));
+            Some(ExemptRequest::Upkeep) if slot.queued_writes.load(Acquire) > 0 => {
+                let queued = QueuedRequestGuard::new(self, slot, arrival);
+                let kept = unconstrained(slot.turn.lock()).await;
+                return Ok(AdmissionPermit::after_wait(arrived, false, kept, queued));
             }
             Some(_) => return Ok(AdmissionPermit::default()),
         }
-        let verdict = self.gate().decide(&arrival.request, self.since_start(arrived));
-        self.record_verdict(verdict, arrival.tally);
+        let verdict = self
+            .lock_controller()
+            .admit_request(&arrival.request, self.since_start(arrived));
+        self.record_decision(verdict, arrival.tally);
         let (wait, reason) = match verdict {
-            AdmissionDecision::Go | AdmissionDecision::Observed(_) if !seat.is_busy() => {
+            AdmissionDecision::Go | AdmissionDecision::Observed(_) if !slot.is_busy() => {
                 return Ok(AdmissionPermit::default());
             }
             AdmissionDecision::Go | AdmissionDecision::Observed(_) => (Some(Duration::ZERO), None),
             AdmissionDecision::Wait(wait, reason) => (Some(wait), Some(reason)),
             AdmissionDecision::Refuse(reason) => (None, Some(reason)),
         };
-        let turn = self.wait(seat, arrival, arrived, wait).await;
+        let turn = self.wait_for_permit(slot, arrival, arrived, wait).await;
         turn.ok_or_else(|| self.rejection_error(reason))
     }
 
     /// Waits for the permit and for the given delay. Without a delay, the request is rejected.
-    async fn wait<'a>(
+    async fn wait_for_permit<'a>(
         &'a self,
-        seat: &'a ConnectionSlot,
+        slot: &'a ConnectionSlot,
         arrival: &PendingRequest<'_>,
         arrived: Instant,
         wait: Option<Duration>,
     ) -> Option<AdmissionPermit<'a>> {
-        let has_room = seat.queued.load(Acquire) < QUEUED_PER_CONNECTION_MAX
+        let has_room = slot.queued.load(Acquire) < QUEUED_PER_CONNECTION_MAX
             && self.waiting_bytes.load(Relaxed) + arrival.bytes < QUEUED_BYTES_MAX;
-        let queued = has_room.then(|| Queued::new(self, seat, arrival))?;
+        let queued = has_room.then(|| QueuedRequestGuard::new(self, slot, arrival))?;
         let Some(wait) = wait else {
             // A client that is rejected immediately would retry immediately.
             sleep_until(arrived + WAIT_MAX).await;
@@ -237,14 +239,14 @@ impl Admission {
         };
         // IMPORTANT: tokio may make a busy task yield before it has joined the lock's queue, and a later request would
         // overtake it.
-        let kept = timeout_at(arrived + WAIT_MAX, unconstrained(seat.turn.lock()));
+        let kept = timeout_at(arrived + WAIT_MAX, unconstrained(slot.turn.lock()));
         let kept = kept.await.ok()?;
         if !wait.is_zero() {
             sleep_until(arrived + wait).await;
         }
         let lasts = arrival.request.is_write && !wait.is_zero();
-        Some(AdmissionPermit::after(arrived, lasts, kept, queued))
-            .filter(|turn| turn.waited <= WAIT_MAX + LATE_MAX)
+        Some(AdmissionPermit::after_wait(arrived, lasts, kept, queued))
+            .filter(|turn| turn.waited <= WAIT_MAX + ADMISSION_LATENESS_MAX)
     }
 
     /// Charges a client for a cost that is only known from the response.
@@ -254,62 +256,62 @@ impl Admission {
         }
         let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
         self.busiest.charge(tally, cost, now);
-        if self.has_pressure() {
-            self.gate().charge(client, cost, self.since_start(now));
+        if self.is_overloaded() {
+            self.lock_controller().charge(client, cost, self.since_start(now));
         }
     }
 
     /// Records a load measurement of this node.
-    pub(super) fn tick(&self, strain: LoadLevel) {
+    pub(super) fn record_load(&self, strain: LoadLevel) {
         let now = self.since_start(clock::now());
-        self.change(|gate| gate.tick(now, strain));
+        self.update_controller(|gate| gate.tick(now, strain));
     }
 
     /// Replaces the limits.
     pub(super) fn set_limits(&self, limits: Vec<(u32, Limit)>) {
-        self.change(|gate| gate.set_limits(limits));
+        self.update_controller(|gate| gate.set_limits(limits));
     }
 
-    pub(in crate::service) fn render(&self, page: &mut Page) {
-        page.count(&names::PRESSURE, &[], u64::from(self.has_pressure()));
+    pub(in crate::service) fn render_metrics(&self, page: &mut Page) {
+        page.add_integer(&names::PRESSURE, &[], u64::from(self.is_overloaded()));
         for (family, counts) in [
             (&names::DELAYED, &self.counts.delayed[..]),
             (&names::SHED, &self.counts.shed[..]),
         ] {
-            for (reason, count) in REASONS.into_iter().zip(counts) {
-                page.count(family, &[("reason", reason)], count.load(Relaxed));
+            for (reason, count) in THROTTLE_REASONS.into_iter().zip(counts) {
+                page.add_integer(family, &[("reason", reason)], count.load(Relaxed));
             }
         }
     }
 
-    fn change(&self, change: impl FnOnce(&mut AdmissionController)) {
-        let mut gate = self.gate();
+    fn update_controller(&self, change: impl FnOnce(&mut AdmissionController)) {
+        let mut gate = self.lock_controller();
         change(&mut gate);
         self.is_needed.store(gate.is_needed(), Relaxed);
-        self.has_pressure.store(gate.has_pressure(), Relaxed);
+        self.has_pressure.store(gate.is_under_pressure(), Relaxed);
     }
 
-    fn record_verdict(&self, verdict: AdmissionDecision, tally: ClientCounterKey) {
+    fn record_decision(&self, verdict: AdmissionDecision, tally: ClientCounterKey) {
         let (position, reason) = match verdict {
             AdmissionDecision::Go => return,
-            AdmissionDecision::Observed(number) => (OBSERVED, ThrottleReason::Limit(number)),
+            AdmissionDecision::Observed(number) => (OBSERVE_ONLY_REASON_INDEX, ThrottleReason::Limit(number)),
             AdmissionDecision::Wait(_, reason) | AdmissionDecision::Refuse(reason) => {
-                (position(reason), reason)
+                (reason_index(reason), reason)
             }
         };
         self.counts.delayed[position].fetch_add(1, Relaxed);
         self.busiest
-            .record_delay(tally, reason, position == OBSERVED, clock::now());
+            .record_delay(tally, reason, position == OBSERVE_ONLY_REASON_INDEX, clock::now());
     }
 
     fn count_rejection(&self, reason: ThrottleReason) {
-        self.counts.shed[position(reason)].fetch_add(1, Relaxed);
+        self.counts.shed[reason_index(reason)].fetch_add(1, Relaxed);
     }
 
     /// Builds the error for a rejected request. `reason` is `None` if the request timed out only because it was queued
     /// behind others.
     fn rejection_error(&self, reason: Option<ThrottleReason>) -> Error {
-        let by_limit = Some(ThrottleReason::Limit(0)).filter(|_| !self.has_pressure());
+        let by_limit = Some(ThrottleReason::Limit(0)).filter(|_| !self.is_overloaded());
         self.count_rejection(reason.or(by_limit).unwrap_or(ThrottleReason::Pressure));
         Error::Overloaded(match reason {
             Some(ThrottleReason::Limit(number)) => {
@@ -325,12 +327,12 @@ impl Admission {
         now.saturating_duration_since(self.started)
     }
 
-    fn gate(&self) -> MutexGuard<'_, AdmissionController> {
+    fn lock_controller(&self) -> MutexGuard<'_, AdmissionController> {
         self.gate.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn position(reason: ThrottleReason) -> usize {
+fn reason_index(reason: ThrottleReason) -> usize {
     match reason {
         ThrottleReason::Pressure => 0,
         ThrottleReason::Limit(_) => 1,
@@ -345,11 +347,11 @@ impl ConnectionSlot {
 }
 
 impl<'a> AdmissionPermit<'a> {
-    fn after(
+    fn after_wait(
         arrived: Instant,
         lasts: bool,
         kept: tokio::sync::MutexGuard<'a, ()>,
-        queued: Queued<'a>,
+        queued: QueuedRequestGuard<'a>,
     ) -> AdmissionPermit<'a> {
         AdmissionPermit {
             waited: clock::now().saturating_duration_since(arrived),
@@ -361,23 +363,27 @@ impl<'a> AdmissionPermit<'a> {
 
 /// Guard that counts a request while it is queued or holds the permit.
 #[derive(Debug)]
-struct Queued<'a>([(&'a AtomicUsize, usize); 3]);
+struct QueuedRequestGuard<'a>([(&'a AtomicUsize, usize); 3]);
 
-impl<'a> Queued<'a> {
-    fn new(admission: &'a Admission, seat: &'a ConnectionSlot, arrival: &PendingRequest<'_>) -> Queued<'a> {
+impl<'a> QueuedRequestGuard<'a> {
+    fn new(
+        admission: &'a Admission,
+        slot: &'a ConnectionSlot,
+        arrival: &PendingRequest<'_>,
+    ) -> QueuedRequestGuard<'a> {
         let counted = [
-            (&seat.queued, 1),
-            (&seat.queued_writes, usize::from(arrival.request.is_write)),
-            (&admission.waiting_bytes, arrival.bytes + REQUEST_BYTES),
+            (&slot.queued, 1),
+            (&slot.queued_writes, usize::from(arrival.request.is_write)),
+            (&admission.waiting_bytes, arrival.bytes + REQUEST_OVERHEAD_BYTES),
         ];
         for (counter, amount) in counted {
             counter.fetch_add(amount, AcqRel);
         }
-        Queued(counted)
+        QueuedRequestGuard(counted)
     }
 }
 
-impl Drop for Queued<'_> {
+impl Drop for QueuedRequestGuard<'_> {
     fn drop(&mut self) {
         for (counter, amount) in self.0 {
             counter.fetch_sub(amount, AcqRel);

@@ -17,19 +17,19 @@ use domain::overload::{ThrottleReason, WRITE_COST};
 use engine::clock;
 
 /// Number of complete minutes that are counted, in addition to the current one.
-const MINUTES: usize = 5;
+const WINDOW_MINUTES: usize = 5;
 
 /// Number of shards, each with its own lock, to reduce contention.
 const SHARDS: usize = 16;
 
 /// Maximum number of clients per shard. At the limit, the half with the lowest cost is evicted.
-const CLIENTS_MAX: usize = 640;
+const CLIENTS_PER_SHARD_MAX: usize = 640;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
 
 /// Number of kinds of requests that are counted separately for a client.
-const KINDS: usize = 4;
+const TRACKED_REQUEST_KINDS: usize = 4;
 
 /// Number of clients that are returned, busiest first.
 const LISTED_MAX: usize = 100;
@@ -109,31 +109,31 @@ pub struct ClusterBusiestClients {
 pub struct ClientRequestStats {
     started: Instant,
     hasher: RandomState,
-    parts: [Mutex<HashMap<u64, Row>>; SHARDS],
+    parts: [Mutex<HashMap<u64, ClientCounters>>; SHARDS],
 }
 
 #[derive(Debug)]
-struct Row {
+struct ClientCounters {
     from: IpAddr,
     client: Box<str>,
     application: Box<str>,
     /// Ring buffer of per-minute counts, indexed by the minute number modulo the length.
-    counts: [Minute; MINUTES + 1],
+    counts: [MinuteBucket; WINDOW_MINUTES + 1],
     /// The reason for the last delay, and whether the limit was observe-only.
     delayed_by: Option<(ThrottleReason, bool)>,
     /// Number of the last minute with a request.
     minute: u64,
-    kinds: [((&'static str, &'static str), u32); KINDS],
+    kinds: [((&'static str, &'static str), u32); TRACKED_REQUEST_KINDS],
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Minute {
+struct MinuteBucket {
     requests: u32,
     cost: u32,
     delayed: u32,
 }
 
-impl Row {
+impl ClientCounters {
     /// Advances to a minute and clears the expired counts.
     fn advance(&mut self, minute: u64) {
         if minute <= self.minute {
@@ -142,7 +142,7 @@ impl Row {
         let passed = minute - self.minute;
         for old in self.minute + 1..=self.minute + passed.min(self.counts.len() as u64) {
             if let Some(count) = self.counts.get_mut(bucket_index(old)) {
-                *count = Minute::default();
+                *count = MinuteBucket::default();
             }
         }
         // Decay the counts, so that a kind that has become rare frees its slot.
@@ -154,13 +154,13 @@ impl Row {
         self.minute = minute;
     }
 
-    fn at(&mut self, minute: u64) -> &mut Minute {
+    fn bucket_mut(&mut self, minute: u64) -> &mut MinuteBucket {
         self.advance(minute);
         &mut self.counts[bucket_index(minute)]
     }
 
     fn count(&mut self, minute: u64, asked: (&'static str, &'static str), cost: u32) {
-        let count = self.at(minute);
+        let count = self.bucket_mut(minute);
         count.requests = count.requests.saturating_add(1);
         count.cost = count.cost.saturating_add(cost);
         let known = self
@@ -219,7 +219,7 @@ impl Row {
         }
     }
 
-    fn sum(&self, part: impl Fn(&Minute) -> u32) -> u64 {
+    fn sum(&self, part: impl Fn(&MinuteBucket) -> u32) -> u64 {
         self.counts.iter().map(|count| u64::from(part(count))).sum()
     }
 
@@ -229,7 +229,7 @@ impl Row {
 }
 
 fn bucket_index(minute: u64) -> usize {
-    usize::try_from(minute % (MINUTES as u64 + 1)).unwrap_or(0)
+    usize::try_from(minute % (WINDOW_MINUTES as u64 + 1)).unwrap_or(0)
 }
 
 impl ClientRequestStats {
@@ -246,7 +246,9 @@ impl ClientRequestStats {
         now.saturating_duration_since(self.started).as_secs() / 60
     }
 
-    fn lock_shard(part: &Mutex<HashMap<u64, Row>>) -> MutexGuard<'_, HashMap<u64, Row>> {
+    fn lock_shard(
+        part: &Mutex<HashMap<u64, ClientCounters>>,
+    ) -> MutexGuard<'_, HashMap<u64, ClientCounters>> {
         part.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -263,22 +265,22 @@ impl ClientRequestStats {
         let (client, application) = (truncate(client), truncate(application));
         let key = self.hasher.hash_one((from, client, application));
         let minute = self.minute(now);
-        let mut rows = self.shard_of(key);
+        let mut rows = self.lock_shard_for_key(key);
         if let Some(row) = rows.get_mut(&key) {
             row.count(minute, asked, cost);
             return ClientCounterKey(key);
         }
-        if rows.len() >= CLIENTS_MAX {
+        if rows.len() >= CLIENTS_PER_SHARD_MAX {
             evict_half(&mut rows, minute);
         }
-        let mut row = Row {
+        let mut row = ClientCounters {
             from,
             client: client.into(),
             application: application.into(),
             counts: Default::default(),
             delayed_by: None,
             minute,
-            kinds: [(("", ""), 0); KINDS],
+            kinds: [(("", ""), 0); TRACKED_REQUEST_KINDS],
         };
         row.count(minute, asked, cost);
         rows.insert(key, row);
@@ -287,8 +289,8 @@ impl ClientRequestStats {
 
     /// Adds to the cost of a request that was counted.
     pub(super) fn charge(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
-        if let Some(row) = self.shard_of(key).get_mut(&key) {
-            let count = row.at(self.minute(now));
+        if let Some(row) = self.lock_shard_for_key(key).get_mut(&key) {
+            let count = row.bucket_mut(self.minute(now));
             count.cost = count.cost.saturating_add(cost);
         }
     }
@@ -301,21 +303,21 @@ impl ClientRequestStats {
         is_observed: bool,
         now: Instant,
     ) {
-        if let Some(row) = self.shard_of(key).get_mut(&key) {
+        if let Some(row) = self.lock_shard_for_key(key).get_mut(&key) {
             row.delayed_by = Some((reason, is_observed));
-            let count = row.at(self.minute(now));
+            let count = row.bucket_mut(self.minute(now));
             count.delayed = count.delayed.saturating_add(1);
         }
     }
 
-    fn shard_of(&self, key: u64) -> MutexGuard<'_, HashMap<u64, Row>> {
+    fn lock_shard_for_key(&self, key: u64) -> MutexGuard<'_, HashMap<u64, ClientCounters>> {
         ClientRequestStats::lock_shard(&self.parts[usize::try_from(key % SHARDS as u64).unwrap_or(0)])
     }
 
     /// The busiest clients, highest cost first. Clients without a request in the counting window are evicted.
     pub fn list(&self, now: Instant) -> Vec<BusyClient> {
         let minute = self.minute(now);
-        let seconds = self.seconds(now);
+        let seconds = self.window_seconds(now);
         let mut all = Vec::new();
         for part in &self.parts {
             let mut rows = ClientRequestStats::lock_shard(part);
@@ -328,12 +330,12 @@ impl ClientRequestStats {
                     .map(|row| row.summary(row.sum(|count| count.requests), seconds)),
             );
         }
-        busiest_first(&mut all);
+        sort_busiest_first(&mut all);
         all
     }
 
     /// Calls `look` for each client, with its number of requests during the last complete minute.
-    fn last_minute(&self, now: Instant, mut look: impl FnMut(&Row, u64)) {
+    fn last_minute(&self, now: Instant, mut look: impl FnMut(&ClientCounters, u64)) {
         let minute = self.minute(now);
         for part in &self.parts {
             for row in ClientRequestStats::lock_shard(part).values_mut() {
@@ -344,14 +346,14 @@ impl ClientRequestStats {
     }
 
     /// Clients that sent at least this many requests per second during the last complete minute, highest cost first.
-    fn busier_than(&self, per_second: f64, now: Instant) -> Vec<BusyClient> {
+    fn clients_above_rate(&self, per_second: f64, now: Instant) -> Vec<BusyClient> {
         let mut busy = Vec::new();
         self.last_minute(now, |row, requests| {
             if requests as f64 >= per_second * MINUTE.as_secs_f64() {
                 busy.push(row.summary(requests, MINUTE.as_secs_f64()));
             }
         });
-        busiest_first(&mut busy);
+        sort_busiest_first(&mut busy);
         busy
     }
 
@@ -363,15 +365,15 @@ impl ClientRequestStats {
     }
 
     /// Length of the counting window, in seconds.
-    fn seconds(&self, now: Instant) -> f64 {
+    fn window_seconds(&self, now: Instant) -> f64 {
         let running = now.saturating_duration_since(self.started);
-        let counted = Duration::from_secs(60 * MINUTES as u64 + running.as_secs() % 60);
+        let counted = Duration::from_secs(60 * WINDOW_MINUTES as u64 + running.as_secs() % 60);
         running.min(counted).as_secs_f64().max(1.0)
     }
 }
 
 /// Evicts the half of the clients with the lowest cost.
-fn evict_half(rows: &mut HashMap<u64, Row>, minute: u64) {
+fn evict_half(rows: &mut HashMap<u64, ClientCounters>, minute: u64) {
     let mut sums: Vec<u64> = rows
         .values_mut()
         .map(|row| {
@@ -393,7 +395,7 @@ fn evict_half(rows: &mut HashMap<u64, Row>, minute: u64) {
     });
 }
 
-fn busiest_first(clients: &mut Vec<BusyClient>) {
+fn sort_busiest_first(clients: &mut Vec<BusyClient>) {
     clients.sort_by(|one, other| {
         let names = |client: &BusyClient| (client.address.clone(), client.client.clone());
         other
@@ -438,24 +440,24 @@ fn merge(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
         }
     }
     let mut all: Vec<_> = all.into_values().collect();
-    busiest_first(&mut all);
+    sort_busiest_first(&mut all);
     all
 }
 
 impl Clients {
     /// The busiest clients of this node.
-    pub(in crate::service) fn local_busiest(&self) -> Vec<BusyClient> {
+    pub(in crate::service) fn local_busiest_clients(&self) -> Vec<BusyClient> {
         self.busiest.list(clock::now())
     }
 
     /// Logs each client with a very high request rate, at most once an hour. Runs until its task is cancelled.
-    pub async fn log_busiest(&self) {
+    pub async fn log_busiest_clients(&self) {
         let mut logged: HashMap<(String, String, String), Instant> = HashMap::new();
         loop {
             tokio::time::sleep(MINUTE).await;
             let now = clock::now();
             logged.retain(|_, at| now.saturating_duration_since(*at) < LOG_INTERVAL);
-            for client in self.busiest.busier_than(LOG_THRESHOLD_PER_SECOND, now) {
+            for client in self.busiest.clients_above_rate(LOG_THRESHOLD_PER_SECOND, now) {
                 let BusyClient {
                     address,
                     client: sdk,
@@ -477,8 +479,8 @@ impl Clients {
     }
 
     /// The clients that caused the most load during the last few minutes, across all nodes.
-    pub async fn cluster_busiest(&self) -> ClusterBusiestClients {
-        let (mut lists, mut silent) = (vec![self.local_busiest()], Vec::new());
+    pub async fn cluster_busiest_clients(&self) -> ClusterBusiestClients {
+        let (mut lists, mut silent) = (vec![self.local_busiest_clients()], Vec::new());
         for (member, clients) in self.others.query(&PeerQuery::Busiest {}).await {
             match clients {
                 Some(clients) => lists.push(clients),
@@ -511,7 +513,7 @@ mod tests {
         }
     }
 
-    fn after(start: Instant, seconds: u64) -> Instant {
+    fn seconds_later(start: Instant, seconds: u64) -> Instant {
         start + Duration::from_secs(seconds)
     }
 
@@ -520,18 +522,18 @@ mod tests {
         let start = clock::now();
         let busiest = ClientRequestStats::new(start);
         for _ in 0..300 {
-            busiest.count(&request(1, "Go"), after(start, 10));
+            busiest.count(&request(1, "Go"), seconds_later(start, 10));
         }
         for second in 0..100 {
-            busiest.count(&request(2, "Go"), after(start, 200 + second));
+            busiest.count(&request(2, "Go"), seconds_later(start, 200 + second));
             let beat = CountedRequest {
                 asked: HEARTBEAT,
                 ..request(2, "Go")
             };
-            busiest.count(&beat, after(start, 200 + second));
-            busiest.count(&beat, after(start, 200 + second));
+            busiest.count(&beat, seconds_later(start, 200 + second));
+            busiest.count(&beat, seconds_later(start, 200 + second));
         }
-        let list = busiest.list(after(start, 299));
+        let list = busiest.list(seconds_later(start, 299));
         let counts: Vec<_> = list
             .iter()
             .map(|client| (client.address.as_str(), client.requests))
@@ -540,9 +542,9 @@ mod tests {
         assert_eq!(list[1].mostly, "PUT /v1/ns/instance/beat");
         assert!((list[0].per_second - 300.0 / 299.0).abs() < 0.01);
 
-        let list = busiest.list(after(start, 8 * 60));
+        let list = busiest.list(seconds_later(start, 8 * 60));
         assert_eq!(list.len(), 1, "the first client has been silent for too long");
-        assert!(busiest.list(after(start, 3_600)).is_empty());
+        assert!(busiest.list(seconds_later(start, 3_600)).is_empty());
     }
 
     #[test]
@@ -582,7 +584,7 @@ mod tests {
         for _ in 0..50 {
             busiest.count(&request(1, "busy"), start);
         }
-        for number in 0..5 * SHARDS * CLIENTS_MAX {
+        for number in 0..5 * SHARDS * CLIENTS_PER_SHARD_MAX {
             busiest.count(&request(2, &number.to_string()), start);
         }
         let kept: usize = busiest
@@ -590,7 +592,7 @@ mod tests {
             .iter()
             .map(|part| ClientRequestStats::lock_shard(part).len())
             .sum();
-        assert!(kept <= SHARDS * CLIENTS_MAX, "{kept}");
+        assert!(kept <= SHARDS * CLIENTS_PER_SHARD_MAX, "{kept}");
         let list = busiest.list(start);
         assert_eq!((list.len(), list[0].requests), (LISTED_MAX, 50));
     }
@@ -604,15 +606,15 @@ mod tests {
         }
         busiest.count(&request(2, "calm"), start);
         let names = |at| -> Vec<_> {
-            let busy = busiest.busier_than(10.0, at);
+            let busy = busiest.clients_above_rate(10.0, at);
             busy.into_iter()
                 .map(|client| (client.client, client.per_second))
                 .collect()
         };
-        assert_eq!(names(after(start, 59)), []);
-        assert_eq!(names(after(start, 60)), [("busy".to_owned(), 10.0)]);
-        assert!((busiest.max_per_second(after(start, 60)) - 10.0).abs() < 1e-9);
-        assert_eq!(names(after(start, 120)), []);
+        assert_eq!(names(seconds_later(start, 59)), []);
+        assert_eq!(names(seconds_later(start, 60)), [("busy".to_owned(), 10.0)]);
+        assert!((busiest.max_per_second(seconds_later(start, 60)) - 10.0).abs() < 1e-9);
+        assert_eq!(names(seconds_later(start, 120)), []);
     }
 
     #[test]

@@ -13,16 +13,16 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::admission::{EXPENSIVE, ThrottleCounts};
+use super::admission::{EXPENSIVE_REASON_INDEX, ThrottleCounts};
 use engine::error::{Error, Result};
 
 /// Memory that is reserved for a search, a list or an export, in bytes.
-pub const LIST_BYTES: usize = 8 << 20;
+pub const LIST_RESERVATION_BYTES: usize = 8 << 20;
 /// Memory that is reserved for unpacking a skill, in bytes.
-pub const SKILL_BYTES: usize = 64 << 20;
+pub const SKILL_RESERVATION_BYTES: usize = 64 << 20;
 
 /// Memory budget for all expensive reads, in bytes. One address may use three quarters of it.
-const BYTES_MAX: usize = 256 << 20;
+const MEMORY_BUDGET_BYTES: usize = 256 << 20;
 /// Maximum number of queued reads. One address may account for a quarter of them. Additional ones are rejected.
 const QUEUED_MAX: usize = 4_096;
 /// Timeout for a queued read. These reads come from users and tools, which have longer timeouts than SDKs.
@@ -74,7 +74,7 @@ impl ExpensiveReadLimiter {
     /// The queue is full, or the wait timed out.
     pub async fn acquire(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<ExpensiveReadPermit> {
         let (grant, mut granted) = oneshot::channel();
-        self.change(|state| {
+        self.update_state(|state| {
             let of_address = state.waiting.iter().filter(|(other, ..)| *other == address);
             if state.waiting.len() < QUEUED_MAX && of_address.count() < QUEUED_MAX / 4 {
                 state.waiting.push_back((address, bytes, grant));
@@ -84,25 +84,28 @@ impl ExpensiveReadLimiter {
             Ok(room) => return Ok(room),
             Err(oneshot::error::TryRecvError::Closed) => {}
             Err(oneshot::error::TryRecvError::Empty) => {
-                self.counts.delayed[EXPENSIVE].fetch_add(1, Relaxed);
+                self.counts.delayed[EXPENSIVE_REASON_INDEX].fetch_add(1, Relaxed);
                 if let Ok(Ok(room)) = timeout(WAIT_MAX, granted).await {
                     return Ok(room);
                 }
             }
         }
-        self.counts.shed[EXPENSIVE].fetch_add(1, Relaxed);
+        self.counts.shed[EXPENSIVE_REASON_INDEX].fetch_add(1, Relaxed);
         Err(Error::Overloaded(
             "too many concurrent searches, exports and downloads: try again later".to_owned(),
         ))
     }
 
     /// Updates the state, and starts the queued reads that now fit.
-    fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+    fn update_state(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
         let mut granted = Vec::new();
         let mut state = self.state();
         state.waiting.retain(|(.., grant)| !grant.is_closed());
         change(&mut state);
-        while let Some((address, bytes, grant)) = self.next(&state).and_then(|at| state.waiting.remove(at)) {
+        while let Some((address, bytes, grant)) = self
+            .next_queued_position(&state)
+            .and_then(|at| state.waiting.remove(at))
+        {
             let (of, amount) = (Arc::clone(self), ReadUsage { places: 1, bytes });
             state.replace_usage(address, ReadUsage::default(), amount);
             granted.push((grant, ExpensiveReadPermit { of, address, amount }));
@@ -115,7 +118,7 @@ impl ExpensiveReadLimiter {
     }
 
     /// Position of the queued read that starts next.
-    fn next(&self, state: &State) -> Option<usize> {
+    fn next_queued_position(&self, state: &State) -> Option<usize> {
         if state.all.places > self.places {
             return None;
         }
@@ -126,8 +129,8 @@ impl ExpensiveReadLimiter {
             .filter_map(|(at, (address, bytes, _))| {
                 let held = state.held.get(address).copied().unwrap_or_default();
                 let fits = held.places < self.places
-                    && held.bytes + bytes <= BYTES_MAX / 4 * 3
-                    && state.all.bytes + bytes <= BYTES_MAX;
+                    && held.bytes + bytes <= MEMORY_BUDGET_BYTES / 4 * 3
+                    && state.all.bytes + bytes <= MEMORY_BUDGET_BYTES;
                 fits.then_some((held, at))
             });
         fitting.min().map(|(_, at)| at)
@@ -157,7 +160,8 @@ impl ExpensiveReadPermit {
     pub fn shrink_to(&mut self, bytes: usize) {
         let (address, new) = (self.address, ReadUsage { places: 0, bytes });
         let old = std::mem::replace(&mut self.amount, new);
-        self.of.change(|state| state.replace_usage(address, old, new));
+        self.of
+            .update_state(|state| state.replace_usage(address, old, new));
     }
 }
 
@@ -190,12 +194,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn address_with_least_usage_goes_next() {
         let expensive = Arc::new(ExpensiveReadLimiter::new(2, Arc::default()));
-        let mut greedy: Vec<_> = std::iter::from_fn(|| try_acquire(&expensive, 1, LIST_BYTES)).collect();
+        let mut greedy: Vec<_> =
+            std::iter::from_fn(|| try_acquire(&expensive, 1, LIST_RESERVATION_BYTES)).collect();
         assert_eq!(greedy.len(), 2);
-        let _other = try_acquire(&expensive, 2, LIST_BYTES).expect("a place is left for others");
+        let _other = try_acquire(&expensive, 2, LIST_RESERVATION_BYTES).expect("a place is left for others");
         let (mut earlier, mut later) = (
-            pin!(expensive.acquire(address(1), LIST_BYTES)),
-            pin!(expensive.acquire(address(3), LIST_BYTES)),
+            pin!(expensive.acquire(address(1), LIST_RESERVATION_BYTES)),
+            pin!(expensive.acquire(address(3), LIST_RESERVATION_BYTES)),
         );
         assert!(earlier.as_mut().now_or_never().is_none() && later.as_mut().now_or_never().is_none());
         greedy.pop();
@@ -207,8 +212,8 @@ mod tests {
     async fn unread_responses_hold_memory_but_no_slot() {
         let expensive = Arc::new(ExpensiveReadLimiter::new(2, Arc::default()));
         let unread = |last| {
-            let mut room = try_acquire(&expensive, last, SKILL_BYTES)?;
-            room.shrink_to(SKILL_BYTES);
+            let mut room = try_acquire(&expensive, last, SKILL_RESERVATION_BYTES)?;
+            room.shrink_to(SKILL_RESERVATION_BYTES);
             Some(room)
         };
         let greedy: Vec<_> = std::iter::from_fn(|| unread(1)).collect();

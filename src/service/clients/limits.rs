@@ -8,7 +8,7 @@ use super::admission::Admission;
 use crate::service::base::caller::Caller;
 use crate::service::base::documents::{self, ATTEMPTS_MAX, Documents};
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;
@@ -30,7 +30,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    pub(super) fn new(shared: &Shared, admission: Arc<Admission>) -> Limits {
+    pub(super) fn new(shared: &SharedDependencies, admission: Arc<Admission>) -> Limits {
         Limits {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -57,7 +57,7 @@ impl Limits {
     /// The limit is invalid, or there are too many; otherwise as for any write.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.require(Feature::ClientLimits, "limits need")?;
+        self.log.require_feature(Feature::ClientLimits, "limits need")?;
         for _ in 0..ATTEMPTS_MAX {
             let mut places =
                 (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));
@@ -77,7 +77,7 @@ impl Limits {
 
     /// A warning if the user of a limit does not exist or is an administrator.
     pub fn warning(&self, limit: &Limit) -> Option<&'static str> {
-        limit.warning(&self.state.access())
+        limit.warning(&self.state.access_directory())
     }
 
     /// Removes a limit.

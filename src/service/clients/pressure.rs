@@ -37,7 +37,7 @@ impl Clients {
     pub async fn watch_pressure(&self) {
         let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
         loop {
-            let had_pressure = self.admission.has_pressure();
+            let had_pressure = self.admission.is_overloaded();
             let due = measured
                 + if had_pressure {
                     OVERLOAD_SAMPLE_INTERVAL
@@ -53,7 +53,7 @@ impl Clients {
             let (late, queued) = (now.saturating_duration_since(due), queued_tasks_per_worker());
             let waits =
                 |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_UTILIZATION;
-            self.admission.tick(match () {
+            self.admission.record_load(match () {
                 () if waits(OVERLOAD_THRESHOLD) || self.is_nearly_full() => LoadLevel::Over,
                 () if waits(QUEUEING_THRESHOLD) => LoadLevel::Tight,
                 () if busy < IDLE_UTILIZATION => LoadLevel::Idle,

@@ -15,12 +15,12 @@ use super::ConnectedClient;
 const SAME_PROCESS_WINDOW_MS: i64 = 10_000;
 
 /// Label in which SDKs state the purpose of a connection: `config`, `naming` or `lock`.
-const MODULE: &str = "module";
+const MODULE_LABEL: &str = "module";
 
 /// One process, or several that are indistinguishable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Process {
+pub struct ClientProcess {
     /// The address that the clients report.
     pub ip: String,
     /// Name of the application; empty if it has none. Several names are separated by commas.
@@ -35,14 +35,14 @@ pub struct Process {
     pub connections: Vec<(u64, ConnectedClient)>,
 }
 
-impl Process {
-    fn is_only_for(&self, module: &str) -> bool {
+impl ClientProcess {
+    fn uses_only_module(&self, module: &str) -> bool {
         self.connections
             .iter()
-            .all(|(_, client)| module_of(client) == module)
+            .all(|(_, client)| sdk_module(client) == module)
     }
 
-    fn newest_ms(&self) -> i64 {
+    fn newest_connection_ms(&self) -> i64 {
         self.connections
             .last()
             .map_or(0, |(_, client)| client.registered_ms)
@@ -50,7 +50,7 @@ impl Process {
 }
 
 /// Groups connections into processes.
-pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
+pub fn group_into_processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<ClientProcess> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (node, client) in connections {
         let kind = (client.client_ip.clone(), client.version.clone());
@@ -59,14 +59,14 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut found = Vec::new();
     for ((ip, sdk), mut connections) in alike {
         connections.sort_by_key(|(_, client)| client.registered_ms);
-        for (application, connections) in by_application(connections) {
+        for (application, connections) in group_by_application(connections) {
             let groups = if max_connections_per_module(&connections) == 1 {
                 // With one connection per module, even a reopened connection belongs to this process.
                 vec![connections]
             } else {
                 split_by_connect_time(connections)
             };
-            found.extend(groups.into_iter().map(|connections| Process {
+            found.extend(groups.into_iter().map(|connections| ClientProcess {
                 ip: ip.clone(),
                 application: application.clone(),
                 sdk: sdk.clone(),
@@ -80,9 +80,9 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
 }
 
 /// Groups connections for a list, in which each process must appear exactly once.
-pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
+pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec<ClientProcess> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for one in processes(connections) {
+    for one in group_into_processes(connections) {
         alike
             .entry((one.ip.clone(), one.sdk.clone()))
             .or_default()
@@ -93,18 +93,18 @@ pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec
 
 /// If several Python applications start together at one address, their config connections have application names, and
 /// their naming connections form one unnamed group. Merges them all into one group that lists each application.
-fn merge_unnamed_groups(all: Vec<Process>) -> Vec<Process> {
+fn merge_unnamed_groups(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
     let (mut nameless, others): (Vec<_>, Vec<_>) = all
         .into_iter()
-        .partition(|one| one.application.is_empty() && one.is_only_for("naming"));
-    let mut halves: Vec<Vec<Process>> = vec![Vec::new(); nameless.len()];
+        .partition(|one| one.application.is_empty() && one.uses_only_module("naming"));
+    let mut halves: Vec<Vec<ClientProcess>> = vec![Vec::new(); nameless.len()];
     let mut found = Vec::new();
     for one in others {
         // The unnamed groups are sorted by time.
-        let first =
-            nameless.partition_point(|group| group.newest_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
+        let first = nameless
+            .partition_point(|group| group.newest_connection_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
         let is_half = !one.application.is_empty()
-            && one.is_only_for("config")
+            && one.uses_only_module("config")
             && nameless
                 .get(first)
                 .is_some_and(|group| group.begun_ms <= one.begun_ms + SAME_PROCESS_WINDOW_MS);
@@ -140,10 +140,12 @@ struct NamedConnection {
 /// Partitions the connections of an address, oldest first, by application. The Python SDK sends the application name on
 /// config connections, but not on naming connections. An unnamed connection is therefore assigned to the only
 /// application if there is one connection per module, or else to the only application that connected at the same time.
-fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {
+fn group_by_application(
+    connections: Vec<(u64, ConnectedClient)>,
+) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {
     let mut named: Vec<NamedConnection> = Vec::new();
     for (_, client) in &connections {
-        let application = application_of(client);
+        let application = application_name(client);
         if !application.is_empty() {
             let run = named
                 .last()
@@ -163,7 +165,7 @@ fn by_application(connections: Vec<(u64, ConnectedClient)>) -> BTreeMap<String, 
     };
     let mut found: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for (node, client) in connections {
-        let application = match application_of(&client) {
+        let application = match application_name(&client) {
             "" => of_all
                 .or_else(|| beside(client.registered_ms))
                 .unwrap_or_default(),
@@ -184,16 +186,16 @@ fn common_application(named: &[NamedConnection]) -> Option<&str> {
 }
 
 /// Returns the application name of a client. The Java SDK sends `unknown` if none is configured.
-fn application_of(client: &ConnectedClient) -> &str {
+fn application_name(client: &ConnectedClient) -> &str {
     match client.app_name.as_str() {
         "unknown" => "",
         name => name,
     }
 }
 
-fn module_of(client: &ConnectedClient) -> &str {
+fn sdk_module(client: &ConnectedClient) -> &str {
     let mut labels = client.labels.iter();
-    let module = labels.find(|(name, _)| name == MODULE);
+    let module = labels.find(|(name, _)| name == MODULE_LABEL);
     module.map_or("", |(_, value)| value)
 }
 
@@ -202,7 +204,7 @@ fn module_of(client: &ConnectedClient) -> &str {
 fn max_connections_per_module(connections: &[(u64, ConnectedClient)]) -> usize {
     let mut counts = BTreeMap::new();
     for (_, client) in connections {
-        *counts.entry(module_of(client)).or_insert(0) += 1;
+        *counts.entry(sdk_module(client)).or_insert(0) += 1;
     }
     counts.into_values().max().unwrap_or(0)
 }
@@ -234,28 +236,28 @@ mod tests {
             version: "Nacos-Java-Client:v2.5.1".to_owned(),
             app_name: "unknown".to_owned(),
             namespace: String::new(),
-            labels: vec![(MODULE.to_owned(), module.to_owned())],
+            labels: vec![(MODULE_LABEL.to_owned(), module.to_owned())],
             registered_ms,
             heard_ms: registered_ms,
         };
         (1, client)
     }
 
-    fn named(mut connection: (u64, ConnectedClient), name: &str) -> (u64, ConnectedClient) {
+    fn with_application_name(mut connection: (u64, ConnectedClient), name: &str) -> (u64, ConnectedClient) {
         connection.1.app_name = name.to_owned();
         connection
     }
 
-    fn ids(found: &[Process]) -> Vec<(usize, Vec<&str>)> {
-        fn of(one: &Process) -> Vec<&str> {
+    fn ids(found: &[ClientProcess]) -> Vec<(usize, Vec<&str>)> {
+        fn connection_ids(one: &ClientProcess) -> Vec<&str> {
             one.connections.iter().map(|(_, client)| &*client.id).collect()
         }
-        found.iter().map(|one| (one.count, of(one))).collect()
+        found.iter().map(|one| (one.count, connection_ids(one))).collect()
     }
 
     #[test]
     fn connections_opened_together_form_one_process() {
-        let found = processes(vec![
+        let found = group_into_processes(vec![
             connection("a", "10.0.0.1", "naming", 0),
             connection("b", "10.0.0.1", "config", 900),
             connection("c", "10.0.0.1", "config", 60_000),
@@ -275,18 +277,18 @@ mod tests {
     fn unnamed_connection_joins_adjacent_application() {
         let mut connections = vec![
             connection("a", "10.0.0.1", "naming", 0),
-            named(connection("b", "10.0.0.1", "config", 60_000), "order"),
+            with_application_name(connection("b", "10.0.0.1", "config", 60_000), "order"),
         ];
-        let found = processes(connections.clone());
+        let found = group_into_processes(connections.clone());
         assert_eq!(ids(&found), [(1, vec!["a", "b"])]);
         assert_eq!(found[0].application, "order");
 
         connections.extend([
             connection("c", "10.0.0.1", "naming", 60_100),
-            named(connection("d", "10.0.0.1", "config", 120_000), "payment"),
+            with_application_name(connection("d", "10.0.0.1", "config", 120_000), "payment"),
             connection("e", "10.0.0.1", "naming", 120_100),
         ]);
-        let found = processes(connections);
+        let found = group_into_processes(connections);
         let names: Vec<_> = found.iter().map(|one| one.application.as_str()).collect();
         assert_eq!(names, ["", "order", "payment"]);
         let expected = [(1, vec!["a"]), (1, vec!["b", "c"]), (1, vec!["d", "e"])];
@@ -296,11 +298,11 @@ mod tests {
     #[test]
     fn partly_named_applications_started_together_form_one_group() {
         let found = group_for_listing(vec![
-            named(connection("a", "10.0.0.1", "config", 0), "payment"),
-            named(connection("b", "10.0.0.1", "config", 10), "order"),
+            with_application_name(connection("a", "10.0.0.1", "config", 0), "payment"),
+            with_application_name(connection("b", "10.0.0.1", "config", 10), "order"),
             connection("c", "10.0.0.1", "naming", 20),
             connection("d", "10.0.0.1", "naming", 30),
-            named(connection("e", "10.0.0.1", "config", 60_000), "report"),
+            with_application_name(connection("e", "10.0.0.1", "config", 60_000), "report"),
         ]);
         assert_eq!(ids(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
         assert_eq!(
@@ -311,7 +313,7 @@ mod tests {
 
     #[test]
     fn indistinguishable_processes_form_one_group() {
-        let found = processes(vec![
+        let found = group_into_processes(vec![
             connection("a", "10.0.0.1", "naming", 0),
             connection("b", "10.0.0.1", "naming", 10),
             connection("c", "10.0.0.1", "config", 20),

@@ -15,12 +15,12 @@ use engine::clock;
 /// Maximum number of closed connections that a node stores; the oldest are dropped.
 const DISCONNECTS_MAX: usize = 1_000;
 /// Maximum number of services or configs that are stored per connection.
-const NAMES_MAX: usize = 100;
+const NAMES_PER_CONNECTION_MAX: usize = 100;
 /// Maximum number of connections in a response.
 const REPORTED_MAX: usize = 50;
 /// Maximum time between the exit of a process and the loss of its service, in milliseconds. Missed heartbeats are only
 /// detected after 30 s.
-const LOST_WITHIN_MS: u64 = 60_000;
+const LOSS_DETECTION_WINDOW_MS: u64 = 60_000;
 /// The connections of one process close within this window, in milliseconds.
 const SAME_PROCESS_WINDOW_MS: u64 = 2_000;
 
@@ -52,8 +52,8 @@ impl RecentDisconnects {
         if services.is_empty() && configs.is_empty() {
             return;
         }
-        services.truncate(NAMES_MAX);
-        configs.truncate(NAMES_MAX);
+        services.truncate(NAMES_PER_CONNECTION_MAX);
+        configs.truncate(NAMES_PER_CONNECTION_MAX);
         services.shrink_to_fit();
         configs.shrink_to_fit();
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -69,7 +69,7 @@ impl RecentDisconnects {
     }
 
     /// The response to [`PeerQuery::Departed`].
-    pub(in crate::service) fn near_time(
+    pub(in crate::service) fn find_near_time(
         &self,
         at_ms: i64,
         service: Option<&ServiceKey>,
@@ -79,7 +79,7 @@ impl RecentDisconnects {
         let near = all
             .iter()
             .rev()
-            .filter(|one| one.at_ms.abs_diff(at_ms) <= LOST_WITHIN_MS);
+            .filter(|one| one.at_ms.abs_diff(at_ms) <= LOSS_DETECTION_WINDOW_MS);
         let wanted = near.filter(|one| match service {
             Some(service) => one.services.contains(service),
             None => address::same_host(&one.ip, ip) && !one.configs.is_empty(),
@@ -89,12 +89,12 @@ impl RecentDisconnects {
                 .map(str::to_owned)
                 .into()
         };
-        let told = wanted.take(REPORTED_MAX).map(|one| DisconnectReport {
+        let reported = wanted.take(REPORTED_MAX).map(|one| DisconnectReport {
             at_ms: one.at_ms,
             ip: one.ip.to_string(),
             configs: one.configs.iter().map(name).collect(),
         });
-        told.collect()
+        reported.collect()
     }
 }
 
@@ -122,7 +122,7 @@ impl Clients {
             .iter()
             .filter(|one| one.at_ms.abs_diff(ended_ms) <= SAME_PROCESS_WINDOW_MS);
         let names: BTreeSet<_> = together.flat_map(|one| &one.configs).collect();
-        let keys = names.into_iter().take(NAMES_MAX);
+        let keys = names.into_iter().take(NAMES_PER_CONNECTION_MAX);
         keys.map(|(namespace, group, data_id)| ConfigKey::new(&NamespaceId::new(namespace), group, data_id))
             .collect()
     }
@@ -135,10 +135,10 @@ impl Clients {
     ) -> Vec<DisconnectReport> {
         let question = PeerQuery::Departed {
             at_ms,
-            service: service.map(NamedService::of),
+            service: service.map(NamedService::from_key),
             ip: ip.to_owned(),
         };
-        let mut all = self.departures.near_time(at_ms, service, ip);
+        let mut all = self.departures.find_near_time(at_ms, service, ip);
         all.extend(
             self.others
                 .query_connected::<Vec<DisconnectReport>>(&question)

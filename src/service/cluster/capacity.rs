@@ -10,7 +10,7 @@ use engine::metrics::{Grpc, Page, names, process};
 
 /// Reads the usage of each limit from the component that enforces it.
 #[derive(Debug)]
-pub struct Gauges {
+pub struct CapacityGauges {
     /// The capacity limits of this node.
     pub capacity: Arc<Capacity>,
     /// Stores instances and rendered responses.
@@ -19,7 +19,7 @@ pub struct Gauges {
     pub grpc: Arc<Grpc>,
 }
 
-impl Gauges {
+impl CapacityGauges {
     /// The current usage of each limit.
     pub fn usage(&self) -> Vec<LimitUsage> {
         let (capacity, figures) = (&self.capacity, self.discovery.stats());
@@ -58,7 +58,7 @@ impl Gauges {
                 watch_bytes + for_configs.min(for_services),
             ),
             LimitUsage::new(
-                LimitUsage::ANSWERS,
+                LimitUsage::RESPONSE_CACHE,
                 figures.answer_bytes,
                 capacity.response_cache_bytes_max(),
             ),
@@ -72,7 +72,7 @@ impl Gauges {
             sentence: format!(
                 "the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 \
                  MiB: see docs/operations/large-services.md",
-                service.grouped(),
+                service.grouped_name(),
                 service.namespace_id().as_public_str(),
                 OVERSIZED_LIST_BYTES >> 20
             ),
@@ -82,18 +82,18 @@ impl Gauges {
     }
 
     /// Adds the capacity metrics to the metrics page.
-    pub(super) fn render(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut Page) {
         page.header(&names::NAMING_WIDE_LIST);
         for (service, bytes) in self.discovery.oversized_services() {
             let namespace = service.namespace_id();
             let labels = [
                 ("namespace", namespace.as_public_str()),
-                ("service", service.grouped()),
+                ("service", service.grouped_name()),
             ];
-            page.count(&names::NAMING_WIDE_LIST, &labels, bytes as u64);
+            page.add_integer(&names::NAMING_WIDE_LIST, &labels, bytes as u64);
         }
         for share in self.usage() {
-            page.number(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
+            page.add_number(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
         }
     }
 }

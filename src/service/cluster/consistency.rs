@@ -23,11 +23,11 @@ use raft::{Checksum, Index, Member, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use self::clocks::{Clocks, Offset};
+use self::clocks::{ClockSkewTracker, Offset};
 use self::comparison::{Comparison, MemberDigests, add_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
-use crate::service::base::wall_clock::{Reading, WallClock};
+use crate::service::base::wall_clock::{ClockReading, WallClock};
 use crate::service::peer_queries::PeerQuery;
 use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestPoint};
 use engine::clock;
@@ -44,7 +44,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 const QUERIED_INDEXES_MAX: usize = 128;
 
 /// Number of checkpoints in a query. Each is twice as far back as the previous one.
-const CHECKPOINTS: u32 = 10;
+const QUERIED_CHECKPOINTS: u32 = 10;
 
 /// Result of the last state comparison with the other members.
 #[derive(Debug)]
@@ -96,7 +96,7 @@ struct MemberResponse {
     /// The member's clock compared with that of this node.
     clock: Option<Offset>,
     /// The member's clock, and when it was read. `None` from versions before 0.4.
-    reading: Option<Reading>,
+    reading: Option<ClockReading>,
     company: Option<u64>,
     state: Option<String>,
 }
@@ -110,15 +110,15 @@ impl Cluster {
         let mut comparison = Comparison::default();
         let mut lines = MemberConnections::new();
         let mut stood = BTreeSet::new();
-        let (mut clocks, mut replica) = (Clocks::default(), ReplicaMonitor::default());
+        let (mut clocks, mut replica) = (ClockSkewTracker::default(), ReplicaMonitor::default());
         loop {
             tokio::time::sleep(COMPARISON_INTERVAL).await;
             let status = self.log.consensus().status();
             let (here, members) = (&status.identity, &status.raft.configuration);
             let at = self.indexes_to_query(&stood);
             let others = members.members.values().filter(|member| member.id != here.id);
-            let answers = query_all(&self.others.credentials, others, &mut lines, &at).await;
-            clocks.round(
+            let answers = query_all_members(&self.others.credentials, others, &mut lines, &at).await;
+            clocks.record_round(
                 answers
                     .iter()
                     .filter_map(|(node, answer)| Some((*node, answer.clock?))),
@@ -140,16 +140,16 @@ impl Cluster {
                 .values()
                 .flat_map(|member| member.points.keys().copied())
                 .collect();
-            let own = places.iter().filter_map(|index| self.state.point(*index));
+            let own = places.iter().filter_map(|index| self.state.digest_point(*index));
             let own = MemberDigests {
                 boot: here.boot,
                 definition: DIGEST_DEFINITION,
                 points: own.map(|point| (point.index, point)).collect(),
             };
             digests.insert(here.id, own);
-            let compared = comparison.round(members, &digests);
+            let compared = comparison.evaluate_round(members, &digests);
             let mut divergences = comparison.divergences(members);
-            let mut differing: BTreeSet<NodeId> = comparison.differing_from(here.id).into_iter().collect();
+            let mut differing: BTreeSet<NodeId> = comparison.differing_members(here.id).into_iter().collect();
             if let Some(conflict) = status.raft.conflict {
                 let leader = digests.get(&conflict.leader);
                 let applied = leader.and_then(|member| member.points.keys().next_back().copied());
@@ -229,12 +229,12 @@ impl Cluster {
     }
 
     /// Digests of the state after these entries, where still available, and of the current state.
-    pub(in crate::service) fn digests_at(&self, at: &[u64]) -> StateDigests {
+    pub(in crate::service) fn digests_at_indexes(&self, at: &[u64]) -> StateDigests {
         let asked = at
             .iter()
             .take(QUERIED_INDEXES_MAX)
-            .filter_map(|index| self.state.point(Index(*index)));
-        let points = asked.chain(self.state.newest_point());
+            .filter_map(|index| self.state.digest_point(Index(*index)));
+        let points = asked.chain(self.state.newest_digest_point());
         StateDigests {
             definition: DIGEST_DEFINITION,
             points: points
@@ -248,17 +248,17 @@ impl Cluster {
 
     pub(in crate::service) fn render_consistency_metrics(&self, page: &mut Page) {
         let found = self.agreement.result.load();
-        page.count(&names::STATE_DIFFERS, &[], found.differing as u64);
-        page.number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
+        page.add_integer(&names::STATE_DIFFERS, &[], found.differing as u64);
+        page.add_number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
 
     /// The log indexes to query.
     fn indexes_to_query(&self, stood: &BTreeSet<Index>) -> Vec<u64> {
-        let Some(newest) = self.state.newest_point() else {
+        let Some(newest) = self.state.newest_digest_point() else {
             return Vec::new();
         };
         let mark = newest.index.0 / CHECKPOINT_INTERVAL;
-        let marks = (0..CHECKPOINTS).filter_map(|step| mark.checked_sub((1 << step) - 1));
+        let marks = (0..QUERIED_CHECKPOINTS).filter_map(|step| mark.checked_sub((1 << step) - 1));
         let marks = marks
             .map(|mark| mark * CHECKPOINT_INTERVAL)
             .filter(|index| *index > 0);
@@ -281,7 +281,7 @@ fn best_peer(answers: &BTreeMap<NodeId, MemberResponse>, leader: Option<NodeId>)
     applied.max_by_key(|(_, index)| *index)
 }
 
-async fn query_all(
+async fn query_all_members(
     credentials: &Credentials,
     others: impl Iterator<Item = &Member>,
     lines: &mut MemberConnections,
@@ -345,7 +345,7 @@ async fn query_member(
     let answered = clock::wall_ms();
     let boot = line.server_identity().identity.boot;
     let answer = answer.map(|answer| {
-        let points = answer.points.iter().filter_map(read);
+        let points = answer.points.iter().filter_map(parse_digest_point);
         let digests = MemberDigests {
             boot,
             definition: answer.definition,
@@ -353,8 +353,8 @@ async fn query_member(
         };
         MemberResponse {
             digests,
-            clock: Offset::of(answer.wall_ms, asked, answered),
-            reading: (answer.wall_ms > 0).then(|| Reading {
+            clock: Offset::measure(answer.wall_ms, asked, answered),
+            reading: (answer.wall_ms > 0).then(|| ClockReading {
                 wall_ms: answer.wall_ms,
                 at: clock::now(),
             }),
@@ -365,7 +365,7 @@ async fn query_member(
     Some((line, answer))
 }
 
-fn read((index, log, state): &(u64, u32, String)) -> Option<DigestPoint> {
+fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<DigestPoint> {
     Some(DigestPoint {
         index: Index(*index),
         log: Checksum(*log),
@@ -409,7 +409,13 @@ mod tests {
         };
         let bytes = serde_json::to_vec(&answer).expect("JSON");
         let back: StateDigests = serde_json::from_slice(&bytes).expect("reads");
-        assert_eq!(back.points.iter().filter_map(read).collect::<Vec<_>>(), [point]);
-        assert_eq!(read(&(1, 1, "none".to_owned())), None);
+        assert_eq!(
+            back.points
+                .iter()
+                .filter_map(parse_digest_point)
+                .collect::<Vec<_>>(),
+            [point]
+        );
+        assert_eq!(parse_digest_point(&(1, 1, "none".to_owned())), None);
     }
 }

@@ -1,6 +1,6 @@
 //! Health of this node, for load balancers, consoles and operators.
 
-use raft::{RoleKind, Space};
+use raft::{DiskSpaceLevel, RoleKind};
 use serde::Serialize;
 
 use super::Cluster;
@@ -41,7 +41,7 @@ impl Cluster {
     pub fn health(&self) -> Result<(), String> {
         self.check_data()?;
         let status = self.log.consensus().status();
-        if status.space != Space::Ample {
+        if status.space != DiskSpaceLevel::Ample {
             return Err(
                 "disk space is low: writes are rejected; free up space on the data volume".to_owned(),
             );

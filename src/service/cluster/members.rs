@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
 
-use raft::{Change, Member, NodeId, RoleKind, Space};
+use raft::{Change, DiskSpaceLevel, Member, NodeId, RoleKind};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
@@ -52,7 +52,7 @@ pub struct MemberState {
     /// Free space on the data volume, in bytes.
     pub free_bytes: u64,
     /// State of the free space.
-    pub space: MemberSpace,
+    pub space: MemberDiskStatus,
     /// Size of the tables, in bytes.
     pub stored_bytes: u64,
     /// Resident memory of the process, in bytes.
@@ -93,11 +93,11 @@ pub enum MemberRole {
     Unknown,
 }
 
-/// The [`Space`] that a member reports.
+/// The [`DiskSpaceLevel`] that a member reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
-pub enum MemberSpace {
+pub enum MemberDiskStatus {
     /// The member accepts writes.
     Ample,
     /// The member accepts only deletions.
@@ -134,7 +134,7 @@ impl Cluster {
                 is_reachable: state.is_some(),
                 id: member.id.0,
                 address: member.address,
-                silences: self.silences.of(member.id.0),
+                silences: self.silences.for_member(member.id.0),
                 ..state.unwrap_or_default()
             });
         }
@@ -173,13 +173,18 @@ impl Cluster {
             applied: self.log.consensus().applied().0,
             feature_level: self.node.feature_level,
             free_bytes: self.node.writer.free_bytes.load(Relaxed),
-            space: space(status.space),
+            space: to_member_space(status.space),
             stored_bytes: self.state.stored_bytes(),
             memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
             load: process::machine_load().load_share,
             uptime_s: self.node.started.elapsed().as_secs(),
-            notices: self.notices.all().iter().map(|notice| notice.of(id.0)).collect(),
+            notices: self
+                .notices
+                .all()
+                .iter()
+                .map(|notice| notice.message_for_node(id.0))
+                .collect(),
             folder: Some(self.local_data_dir_state()),
             shares: self.notices.gauges.usage(),
             silences: Vec::new(),
@@ -194,8 +199,8 @@ impl Cluster {
             && raft.committed.0 <= raft.applied.0 + APPLY_LAG_MAX
             && !self.readiness.is_lagging();
         DataDirState {
-            counts: is_sound && is_current && status.space == Space::Ample,
-            damage: self.state.verifier().verdict().damage(),
+            counts: is_sound && is_current && status.space == DiskSpaceLevel::Ample,
+            damage: self.state.verifier().latest_report().corruption_messages(),
             excess_index: self.node.writer.excess_index.load(Acquire),
             excess_bytes: self.node.writer.excess_bytes.load(Relaxed),
         }
@@ -203,7 +208,14 @@ impl Cluster {
 
     /// For operators: the damaged files of this node, and what happens next.
     pub(super) fn damage_warning(&self) -> Option<String> {
-        let damage = Some(self.state.verifier().verdict().damage().join("; ")).filter(|it| !it.is_empty())?;
+        let damage = Some(
+            self.state
+                .verifier()
+                .latest_report()
+                .corruption_messages()
+                .join("; "),
+        )
+        .filter(|it| !it.is_empty())?;
         let next = match self.log.consensus().status().raft.configuration.voters.len() {
             0 | 1 => {
                 "export the configs, then stop the node and run `rnacos recover accept-loss`, which reports what is \
@@ -271,11 +283,11 @@ impl Cluster {
     }
 }
 
-fn space(space: Space) -> MemberSpace {
+fn to_member_space(space: DiskSpaceLevel) -> MemberDiskStatus {
     match space {
-        Space::Ample => MemberSpace::Ample,
-        Space::Low => MemberSpace::Low,
-        Space::Critical => MemberSpace::Critical,
+        DiskSpaceLevel::Ample => MemberDiskStatus::Ample,
+        DiskSpaceLevel::Low => MemberDiskStatus::Low,
+        DiskSpaceLevel::Critical => MemberDiskStatus::Critical,
     }
 }
 

@@ -82,7 +82,7 @@ impl Cluster {
 
     /// `host:port` of the HTTP port of a member. If the member does not respond, its HTTP port is derived from its peer
     /// port. Returns the address of this node if the member has been removed from the cluster.
-    pub async fn http_address_of(&self, id: u64) -> String {
+    pub async fn member_http_address(&self, id: u64) -> String {
         if id == self.node.id() {
             return self.node.address();
         }
@@ -103,9 +103,9 @@ impl Cluster {
     pub async fn balance_clients(&self, factor: f64) -> bool {
         let nodes = self.nodes().await;
         let mut done = nodes.iter().all(|node| node.load.is_some());
-        let moves = moves(&nodes, factor);
+        let moves = plan_client_moves(&nodes, factor);
         let here = self.log.consensus().status().identity.id.0;
-        for Move { from, to, keep } in moves {
+        for ClientMove { from, to, keep } in moves {
             // Clients accept an IP address but no host name.
             let to = is_address(&to).then_some(to);
             if from == here {
@@ -127,8 +127,8 @@ impl Cluster {
         let status = self.log.consensus().status();
         let members = &status.raft.configuration.members;
         let is_meant = |member: &&Member| {
-            address::same(&member.address, address)
-                || address::same(&default_http_address(&member.address), address)
+            address::same_host_and_port(&member.address, address)
+                || address::same_host_and_port(&default_http_address(&member.address), address)
         };
         let member = members.values().find(is_meant).ok_or_else(|| {
             let addresses: Vec<_> = members.values().map(|member| member.address.as_str()).collect();
@@ -158,7 +158,7 @@ impl Cluster {
 
 /// An instruction to send clients from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Move {
+struct ClientMove {
     /// ID of the node with too many clients.
     from: u64,
     /// Address of a node with few clients.
@@ -169,7 +169,7 @@ struct Move {
 
 /// Calculates which clients to move, by the method of the Java server: the node with the most clients sends its excess
 /// to the one with the fewest, the second to the second fewest, and so on.
-fn moves(nodes: &[Node], factor: f64) -> Vec<Move> {
+fn plan_client_moves(nodes: &[Node], factor: f64) -> Vec<ClientMove> {
     let mut loads: Vec<_> = nodes
         .iter()
         .filter_map(|node| Some((node.load.as_ref()?.clients, node)))
@@ -184,7 +184,7 @@ fn moves(nodes: &[Node], factor: f64) -> Vec<Move> {
     let full = loads.iter().rev().filter(|(clients, _)| *clients > most);
     let empty = loads.iter().filter(|(clients, _)| *clients < least);
     full.zip(empty)
-        .map(|((_, full), (_, empty))| Move {
+        .map(|((_, full), (_, empty))| ClientMove {
             from: full.id,
             to: empty.address.clone(),
             keep: most,
@@ -213,10 +213,10 @@ mod tests {
                 .zip(counts)
                 .map(|(id, clients)| Node::with_clients(id, *clients))
                 .collect();
-            let moves = moves(&nodes, factor);
+            let moves = plan_client_moves(&nodes, factor);
             moves
                 .into_iter()
-                .map(|Move { from, to, keep }| (from, to, keep))
+                .map(|ClientMove { from, to, keep }| (from, to, keep))
                 .collect::<Vec<_>>()
         };
         let to = |id| format!("10.0.0.{id}:8848");

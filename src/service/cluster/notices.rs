@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::capacity::Gauges;
+use super::capacity::CapacityGauges;
 use crate::service::access::Access;
 use crate::service::access::api_tokens::ListedApiToken;
-use domain::model::date_time;
+use domain::model::format_date_time;
 use engine::capacity::LimitUsage;
 use engine::clock::{self, Validity};
 use engine::cluster::{ClusterToken, Transport};
@@ -35,7 +35,7 @@ pub struct Notice {
 
 impl Notice {
     /// The message for a list that combines the notices of all nodes.
-    pub fn of(&self, node: u64) -> String {
+    pub fn message_for_node(&self, node: u64) -> String {
         if self.is_of_node {
             format!("node {node}: {}", self.sentence)
         } else {
@@ -57,7 +57,7 @@ pub struct Notices {
     /// Messages about settings carried over from Nacos or an earlier version.
     carried: Vec<String>,
     /// The usage of each limit.
-    pub gauges: Gauges,
+    pub gauges: CapacityGauges,
 }
 
 impl Notices {
@@ -69,7 +69,7 @@ impl Notices {
         token: ClusterToken,
         tls: Vec<Arc<Tls>>,
         carried: Vec<String>,
-        gauges: Gauges,
+        gauges: CapacityGauges,
     ) -> Notices {
         Notices {
             access,
@@ -93,7 +93,7 @@ impl Notices {
             .carried
             .iter()
             .cloned()
-            .chain(shares.iter().filter_map(LimitUsage::notice));
+            .chain(shares.iter().filter_map(LimitUsage::near_limit_notice));
         notices.extend(sentences.map(|sentence| Notice {
             sentence,
             is_problem: false,
@@ -213,8 +213,8 @@ impl Notices {
     }
 
     /// Renders the metrics for limits and expiry times.
-    pub(in crate::service) fn render(&self, page: &mut Page) {
-        self.gauges.render(page);
+    pub(in crate::service) fn render_metrics(&self, page: &mut Page) {
+        self.gauges.render_metrics(page);
         let in_use: Vec<(ActiveCertificate, String)> = self
             .tls
             .iter()
@@ -224,10 +224,10 @@ impl Notices {
                 (one, place)
             })
             .collect();
-        type Time = fn(Validity) -> i64;
-        let times: [(_, Time); 2] = [
+        type ValidityTimeGetter = fn(Validity) -> i64;
+        let times: [(_, ValidityTimeGetter); 2] = [
             (&names::CERTIFICATE_EXPIRES, |validity| validity.until_ms),
-            (&names::CERTIFICATE_NOTICE, Validity::notice_ms),
+            (&names::CERTIFICATE_NOTICE, Validity::warning_start_ms),
         ];
         for (family, time) in times {
             page.header(family);
@@ -248,13 +248,13 @@ impl Notices {
                     ("subject", &one.certificate.subject),
                     ("place", place),
                 ];
-                page.number(family, &labels, time(validity) as f64 / 1_000.0);
+                page.add_number(family, &labels, time(validity) as f64 / 1_000.0);
             }
         }
         page.header(&names::CERTIFICATE_UNUSABLE);
         for tls in &self.tls {
             let unusable = !tls.failures().is_empty();
-            page.count(
+            page.add_integer(
                 &names::CERTIFICATE_UNUSABLE,
                 &[("port", tls.port())],
                 u64::from(unusable),
@@ -267,7 +267,7 @@ impl Notices {
         ] {
             page.header(family);
             for token in &tokens {
-                page.number(
+                page.add_number(
                     family,
                     &[("name", &token.name)],
                     time(token.validity()) as f64 / 1_000.0,
@@ -299,7 +299,7 @@ fn certificate_notice(one: &ActiveCertificate, has_authority: bool, now_ms: i64)
 
 /// Describes an imminent or past expiry, and returns whether it has passed. `None` if the expiry is not near.
 fn describe_expiry(validity: Validity, now_ms: i64) -> Option<(String, bool)> {
-    let until = date_time(validity.until_ms);
+    let until = format_date_time(validity.until_ms);
     if validity.has_expired(now_ms) {
         return Some((format!("has expired ({until} UTC)"), true));
     }

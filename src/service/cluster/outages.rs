@@ -35,12 +35,12 @@ pub struct MemberOutage {
 pub(super) struct MemberOutages(Mutex<BTreeMap<u64, Vec<MemberOutage>>>);
 
 impl MemberOutages {
-    pub(super) fn of(&self, member: u64) -> Vec<MemberOutage> {
-        self.all().get(&member).cloned().unwrap_or_default()
+    pub(super) fn for_member(&self, member: u64) -> Vec<MemberOutage> {
+        self.lock_outages().get(&member).cloned().unwrap_or_default()
     }
 
     fn record(&self, members: &BTreeSet<u64>, connected: &BTreeSet<u64>, now_ms: i64) {
-        let mut all = self.all();
+        let mut all = self.lock_outages();
         all.retain(|id, _| members.contains(id));
         for id in members {
             let may_be_older = !all.contains_key(id);
@@ -63,7 +63,7 @@ impl MemberOutages {
         }
     }
 
-    fn all(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<MemberOutage>>> {
+    fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<MemberOutage>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -79,7 +79,7 @@ impl Cluster {
             let status = self.log.consensus().status();
             let members = status.raft.configuration.members.keys().map(|id| id.0).collect();
             self.silences
-                .record(&members, &self.others.connected(), clock::wall_ms());
+                .record(&members, &self.others.connected_member_ids(), clock::wall_ms());
         }
     }
 }
@@ -95,7 +95,7 @@ mod tests {
             silences.record(&members, &connected.iter().copied().collect(), now_ms);
         };
         let of = |id| {
-            let all = silences.of(id).into_iter();
+            let all = silences.for_member(id).into_iter();
             Vec::from_iter(all.map(|one| (one.from_ms, one.to_ms, one.may_be_older)))
         };
         check(0, &[2]);

@@ -1,6 +1,6 @@
 //! Updates the [`ReplicaState`] of this node after each round of peer queries, and logs each change.
 
-use raft::{Index, NodeId, Space};
+use raft::{DiskSpaceLevel, Index, NodeId};
 
 use super::Cluster;
 use crate::service::base::readiness::staleness::{Detector, Observation};
@@ -24,7 +24,7 @@ impl Cluster {
         monitor: &mut ReplicaMonitor,
         best_peer: Option<(NodeId, Index)>,
     ) {
-        if seeded::has(Bug::NeverLagging) {
+        if seeded::is_enabled(Bug::NeverLagging) {
             return;
         }
         let (status, applied) = (self.log.consensus().status(), self.log.consensus().applied());
@@ -70,7 +70,7 @@ impl Cluster {
         let raft = &status.raft;
         if raft.conflict.is_some() {
             "its Raft log conflicts with the leader's log"
-        } else if status.space != Space::Ample {
+        } else if status.space != DiskSpaceLevel::Ample {
             "its data volume is low on space"
         } else if raft.leader.is_none() {
             "it cannot reach the leader"
@@ -84,12 +84,12 @@ impl Cluster {
     pub(in crate::service) fn render_replica_metrics(&self, page: &mut Page) {
         let present = self.readiness.state();
         for state in ReplicaState::ALL {
-            page.count(
+            page.add_integer(
                 &names::REPLICA_STATE,
                 &[("state", state.as_str())],
                 u64::from(state == present),
             );
         }
-        page.count(&names::CLOCK_MISMATCH, &[], self.clock().verdict().severity());
+        page.add_integer(&names::CLOCK_MISMATCH, &[], self.clock().status().severity());
     }
 }

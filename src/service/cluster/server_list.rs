@@ -46,7 +46,7 @@ pub(in crate::service) struct ClientAddress {
 }
 
 impl ClientAddress {
-    fn is_of(&self, member: &Member) -> bool {
+    fn belongs_to_member(&self, member: &Member) -> bool {
         (self.node, self.incarnation) == (member.id.0, member.incarnation.0)
     }
 }
@@ -63,14 +63,14 @@ impl ServerList {
     /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
     /// gaps.
     fn merge_response(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
-        let mut known = self.others();
-        known.retain(|old| others.iter().any(|member| old.is_of(member)));
+        let mut known = self.lock_peer_addresses();
+        known.retain(|old| others.iter().any(|member| old.belongs_to_member(member)));
         for new in answer {
-            let Some(member) = others.iter().find(|member| new.is_of(member)) else {
+            let Some(member) = others.iter().find(|member| new.belongs_to_member(member)) else {
                 continue;
             };
-            match known.iter_mut().find(|old| old.is_of(member)) {
-                Some(old) if new.is_of(from) => *old = new,
+            match known.iter_mut().find(|old| old.belongs_to_member(member)) {
+                Some(old) if new.belongs_to_member(from) => *old = new,
                 Some(_) => {}
                 None => known.push(new),
             }
@@ -78,7 +78,7 @@ impl ServerList {
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn others(&self) -> MutexGuard<'_, Vec<ClientAddress>> {
+    fn lock_peer_addresses(&self) -> MutexGuard<'_, Vec<ClientAddress>> {
         self.others.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -95,7 +95,13 @@ impl Cluster {
         }
         let (known, status) = (self.client_addresses(), self.log.consensus().status());
         let members = &status.raft.configuration.members;
-        let address_of = |member| known.iter().find(|one| one.is_of(member))?.address.clone();
+        let address_of = |member| {
+            known
+                .iter()
+                .find(|one| one.belongs_to_member(member))?
+                .address
+                .clone()
+        };
         let addresses: Vec<String> = members.values().filter_map(address_of).collect();
         if addresses.len() * 2 <= members.len() {
             return Err(Error::Unavailable(
@@ -109,7 +115,7 @@ impl Cluster {
     /// The address of this node, and those that it knows of others.
     pub(in crate::service) fn client_addresses(&self) -> Vec<ClientAddress> {
         let status = self.log.consensus().status();
-        let mut known = self.server_list.others().clone();
+        let mut known = self.server_list.lock_peer_addresses().clone();
         known.push(ClientAddress {
             node: status.identity.id.0,
             incarnation: status.identity.incarnation.0,
@@ -132,7 +138,7 @@ impl Cluster {
                 .filter(|member| member.id != status.identity.id)
                 .cloned()
                 .collect();
-            let mut living = self.others.connected();
+            let mut living = self.others.connected_member_ids();
             living.retain(|id| others.iter().any(|member| member.id.0 == *id));
             let now = clock::now();
             if living != connected {

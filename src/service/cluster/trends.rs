@@ -54,7 +54,7 @@ pub struct Point {
 
 /// Monotonic counters.
 #[derive(Clone, Copy, Debug, Default)]
-struct Totals {
+struct CounterTotals {
     http: u64,
     grpc: u64,
     pushes: u64,
@@ -89,17 +89,17 @@ impl Trends {
 
     fn add(&self, point: Point) {
         let mut kept = self.series();
-        push(&mut kept.hour, point, POINTS_PER_HOUR);
+        push_bounded(&mut kept.hour, point, POINTS_PER_HOUR);
         kept.since += 1;
         if kept.since == DOWNSAMPLE_FACTOR {
             kept.since = 0;
             let last: Vec<Point> = kept.hour.iter().rev().take(DOWNSAMPLE_FACTOR).copied().collect();
-            push(&mut kept.day, mean(&last), POINTS_PER_DAY);
+            push_bounded(&mut kept.day, mean(&last), POINTS_PER_DAY);
         }
     }
 }
 
-fn push(points: &mut VecDeque<Point>, point: Point, most: usize) {
+fn push_bounded(points: &mut VecDeque<Point>, point: Point, most: usize) {
     if points.len() == most {
         points.pop_front();
     }
@@ -159,8 +159,8 @@ impl Cluster {
         }
     }
 
-    fn totals(&self) -> Totals {
-        Totals {
+    fn totals(&self) -> CounterTotals {
+        CounterTotals {
             http: self.metrics.http.total_requests(),
             grpc: self.metrics.grpc.total_requests(),
             pushes: self.metrics.grpc.pushes.sent.load(Relaxed),

@@ -6,45 +6,45 @@ use super::listen::{ConfigStateSource, ListenedConfig};
 use super::request::NewConfig;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
-use domain::seeded::{Bug, has};
+use domain::seeded::{Bug, is_enabled};
 use engine::push::ConfigWatcher;
 
 /// Length to which [`Bug::ContentChanged`] truncates content, in bytes.
-const CONTENT_BYTES: usize = 150_000;
+const TRUNCATED_CONTENT_BYTES: usize = 150_000;
 
 /// Changes a publish request that has been validated ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
 /// [`Bug::ContentChanged`]).
 #[inline]
-pub(super) fn publish(new: &mut NewConfig<'_>) {
-    if has(Bug::CasIgnored) {
+pub(super) fn inject_publish_bug(new: &mut NewConfig<'_>) {
+    if is_enabled(Bug::CasIgnored) {
         new.cas_md5 = None;
     }
-    if has(Bug::GrayIsFormal) {
+    if is_enabled(Bug::GrayIsFormal) {
         (new.gray, new.beta_ips, new.tag) = (None, None, None);
     }
-    if has(Bug::ContentChanged) {
+    if is_enabled(Bug::ContentChanged) {
         let mut content = new.content.take().unwrap_or_default().replace('\r', "");
-        content.truncate(content.floor_char_boundary(CONTENT_BYTES));
+        content.truncate(content.floor_char_boundary(TRUNCATED_CONTENT_BYTES));
         new.content = Some(Cow::Owned(content));
     }
 }
 
 /// Changes the name of the config to be removed to one that does not exist ([`Bug::RemoveIgnored`]).
 #[inline]
-pub(super) fn removal(key: &mut ConfigKey) {
-    if has(Bug::RemoveIgnored) {
+pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
+    if is_enabled(Bug::RemoveIgnored) {
         *key = ConfigKey::new(&NamespaceId::default(), "no-such-group", "no-such-config");
     }
 }
 
 /// Changes a listen request over gRPC as if the client had the current versions ([`Bug::ListenBlind`]).
 #[inline]
-pub(super) fn listen(
+pub(super) fn inject_listen_bug(
     truth: &impl ConfigStateSource,
     watcher: &ConfigWatcher,
     entries: &mut [ListenedConfig],
 ) {
-    if !has(Bug::ListenBlind) {
+    if !is_enabled(Bug::ListenBlind) {
         return;
     }
     for entry in entries {

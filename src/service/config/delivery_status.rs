@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Listeners;
+use super::ConfigListenerReports;
 use crate::service::clients::Clients;
 use crate::service::peer_queries::PeerQuery;
 use domain::model::{ConfigKey, Md5};
@@ -84,7 +84,7 @@ impl DeliveryStatus {
     }
 }
 
-impl Listeners {
+impl ConfigListenerReports {
     /// The listeners of a config on all nodes, with their self-reported details. Lists at most `first` of them,
     /// outdated ones first.
     pub async fn delivery_status(
@@ -100,7 +100,7 @@ impl Listeners {
     }
 
     /// Notifies the listeners of a config on all nodes that do not have the latest version. Returns their number.
-    pub async fn notify_outdated(&self, key: &ConfigKey) -> usize {
+    pub async fn notify_outdated_listeners(&self, key: &ConfigKey) -> usize {
         let question = PeerQuery::NotifyLate {
             namespace: key.namespace().to_owned(),
             group: key.group().to_owned(),
@@ -113,17 +113,17 @@ impl Listeners {
     /// Handles [`PeerQuery::NotifyLate`].
     pub(in crate::service) fn notify_outdated_locally(&self, key: &ConfigKey) -> usize {
         let formal = self.state.get(key).map(|entry| entry.md5);
-        let grays = self.state.grays(key);
+        let grays = self.state.gray_versions(key);
         self.push.notify_again(key, |watcher, seen| {
             let gray = watcher.as_client(|client| grays.select(client).map(|gray| gray.md5));
-            !seen.is(gray.or(formal))
+            !seen.is_up_to_date(gray.or(formal))
         })
     }
 
     /// Clients of all nodes that listen to a config.
     async fn cluster_delivery_status(&self, key: &ConfigKey) -> ClusterDeliveryStatus {
         let formal = self.state.get(key).map(|entry| entry.md5.to_string());
-        let grays = self.state.grays(key);
+        let grays = self.state.gray_versions(key);
         let grays = grays.as_slice().iter();
         let mut newest: LatestMd5s = grays
             .map(|gray| (gray.name.to_string(), gray.md5.to_string()))
@@ -160,20 +160,20 @@ impl Listeners {
         key: &ConfigKey,
         newest: &LatestMd5s,
     ) -> DeliveryStatus {
-        let grays = self.state.grays(key);
+        let grays = self.state.gray_versions(key);
         let mut clients: Vec<_> = self
             .push
-            .clients_of(key)
+            .listening_clients(key)
             .into_iter()
             .map(|(watcher, seen)| {
                 let gray = watcher.as_client(|client| grays.select(client).cloned());
                 let variant = gray.map(|gray| gray.name.to_string()).unwrap_or_default();
                 let wanted = newest.get(&variant).and_then(|md5| Md5::from_hex(md5));
                 ListeningClient {
-                    is_current: seen.is(wanted),
+                    is_current: seen.is_up_to_date(wanted),
                     ip: watcher.ip().to_owned(),
                     id: watcher.id().to_owned(),
-                    md5: seen.md5_text(),
+                    md5: seen.md5_string(),
                     variant,
                     ..ListeningClient::default()
                 }

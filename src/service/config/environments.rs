@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::Configs;
-use crate::service::search::SearchText;
+use crate::service::search::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
-use domain::ai::owner::is_storage;
+use domain::ai::owner::is_internal_ai_config;
 use domain::config::{Entry, Query};
 use domain::model::{NamespaceId, Page, PageRequest};
 
@@ -70,7 +70,7 @@ impl EnvironmentRow {
 #[derive(Clone, Debug)]
 pub struct EnvironmentFilter {
     /// Substring of the Data ID or the group.
-    pub name: SearchText,
+    pub name: SearchPattern,
     /// Include only configs with this result; `None` for all.
     pub agreement: Option<ContentComparison>,
     /// Whether a config that is missing from a namespace also counts as different if its remaining contents differ.
@@ -112,19 +112,19 @@ impl Configs {
                     if [entry.key.data_id(), entry.key.group()]
                         .iter()
                         .any(|name| wanted.name.matches(name))
-                        && !(wanted.without_ai && is_storage(entry.key.group(), &entry.attributes))
+                        && !(wanted.without_ai && is_internal_ai_config(entry.key.group(), &entry.attributes))
                     {
                         all.push((stage, entry));
                     }
                 });
         }
         all.sort_unstable_by(|(stage, one), (other_stage, other)| {
-            by_name(one, other).then(stage.cmp(other_stage))
+            compare_by_name(one, other).then(stage.cmp(other_stage))
         });
         let (mut same, mut differing, mut missing, mut unequal, mut unknown) = (0, 0, 0, 0, 0);
         let mut shown = Vec::new();
-        for places in all.chunk_by(|(_, one), (_, other)| by_name(one, other).is_eq()) {
-            let row = side_by_side(places, namespaces);
+        for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
+            let row = build_environment_row(places, namespaces);
             let is = |one: ContentComparison| match one {
                 ContentComparison::Differs if wanted.is_overlapping => row.differs(),
                 ContentComparison::Unequal => matches!(
@@ -155,7 +155,7 @@ impl Configs {
 
 /// Builds the comparison row of one config. `places` contains the config with the position of each namespace in which
 /// it was found.
-fn side_by_side(
+fn build_environment_row(
     places: &[(usize, Arc<Entry>)],
     namespaces: &[(NamespaceId, VisibilityFilter)],
 ) -> EnvironmentRow {
@@ -163,7 +163,7 @@ fn side_by_side(
     for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
         let found = places.iter().find(|(place, _)| *place == stage);
         let is_hidden = |(_, entry): &(usize, Arc<Entry>)| {
-            !visible.shows(&Resource {
+            !visible.is_visible(&Resource {
                 namespace: namespace.as_str(),
                 ..Resource::config(&entry.key)
             })
@@ -176,6 +176,6 @@ fn side_by_side(
     EnvironmentRow { cells, unreadable }
 }
 
-fn by_name(one: &Entry, other: &Entry) -> Ordering {
+fn compare_by_name(one: &Entry, other: &Entry) -> Ordering {
     (one.key.group(), one.key.data_id()).cmp(&(other.key.group(), other.key.data_id()))
 }

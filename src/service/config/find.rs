@@ -6,15 +6,15 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::Configs;
-use crate::service::search::SearchText;
+use crate::service::search::SearchPattern;
 use domain::access::VisibilityFilter;
-use domain::ai::owner::is_storage;
+use domain::ai::owner::is_internal_ai_config;
 use domain::config::{Entry, Query, has_searchable_content};
 use domain::model::{NamespaceId, Page, PageRequest};
 use engine::error::Result;
 
 /// Maximum length of the line that is shown for a match, in characters.
-const LINE_MAX: usize = 160;
+const SNIPPET_LENGTH_MAX: usize = 160;
 
 /// Results are pruned when their number exceeds twice this threshold, or twice the number of results up to the
 /// requested page if that is larger.
@@ -24,9 +24,9 @@ const PRUNE_THRESHOLD_MIN: usize = 64;
 #[derive(Clone, Debug)]
 pub struct Search {
     /// Substring of the Data ID, the group or the application.
-    pub name: SearchText,
+    pub name: SearchPattern,
     /// Substring of the content.
-    pub content: SearchText,
+    pub content: SearchPattern,
     /// Exact group name.
     pub group: String,
     /// One of the tags.
@@ -84,7 +84,7 @@ impl Search {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
         names.iter().any(|name| self.name.matches(name))
-            && !(self.without_ai && is_storage(key.group(), &entry.attributes))
+            && !(self.without_ai && is_internal_ai_config(key.group(), &entry.attributes))
             && (self.group.is_empty() || key.group() == self.group)
             && (self.tag.is_empty() || entry.attributes.tags.iter().any(|tag| **tag == *self.tag))
             && (self.content.is_blank()
@@ -128,24 +128,26 @@ impl Configs {
         }
         found.sort_unstable_by(order);
         let shown = found.into_iter().skip(page.offset()).take(page.size);
-        let hits: Result<Vec<Hit>> = shown.map(|entry| self.hit(entry, &search.content)).collect();
+        let hits: Result<Vec<Hit>> = shown
+            .map(|entry| self.build_search_hit(entry, &search.content))
+            .collect();
         Ok(Page::new(page, total, hits?))
     }
 
-    fn hit(&self, entry: Arc<Entry>, looked_for: &SearchText) -> Result<Hit> {
+    fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<Hit> {
         let detail = self.detail(&entry.key)?;
         Ok(Hit {
             line: first_matching_line(&entry.content, looked_for),
-            variants: self.state.grays(&entry.key).as_slice().len(),
+            variants: self.state.gray_versions(&entry.key).as_slice().len(),
             entry,
             user: detail.map(|detail| detail.user).unwrap_or_default(),
         })
     }
 }
 
-fn first_matching_line(content: &[u8], looked_for: &SearchText) -> Option<Line> {
+fn first_matching_line(content: &[u8], looked_for: &SearchPattern) -> Option<Line> {
     let content = String::from_utf8_lossy(content);
-    let found = looked_for.first_in(&content)?.start;
+    let found = looked_for.find_first_match(&content)?.start;
     let before = content.get(..found)?;
     let begin = before.rfind('\n').map_or(0, |end| end + 1);
     let (number, line) = (
@@ -154,8 +156,8 @@ fn first_matching_line(content: &[u8], looked_for: &SearchText) -> Option<Line> 
     );
     // For a long line, only the part around the match is shown.
     let at = found - begin;
-    let from = line.floor_char_boundary(at.saturating_sub(LINE_MAX / 2));
-    let cut: String = line.get(from..)?.chars().take(LINE_MAX).collect();
+    let from = line.floor_char_boundary(at.saturating_sub(SNIPPET_LENGTH_MAX / 2));
+    let cut: String = line.get(from..)?.chars().take(SNIPPET_LENGTH_MAX).collect();
     Some(Line {
         number: number + 1,
         text: cut.trim().to_owned(),
@@ -174,13 +176,13 @@ mod tests {
             "y".repeat(500)
         );
         let line_with = |text: &str| {
-            let text = SearchText::substring(text).expect("a short text");
+            let text = SearchPattern::substring(text).expect("a short text");
             first_matching_line(content.as_bytes(), &text)
         };
         let url = line_with("URL: 10.2").expect("a match");
         assert_eq!((url.number, &*url.text), (2, "url: 10.2.0.9"));
         let long = line_with("Needle").expect("a match");
-        assert!(long.number == 3 && long.text.contains("needle") && long.text.len() == LINE_MAX);
+        assert!(long.number == 3 && long.text.contains("needle") && long.text.len() == SNIPPET_LENGTH_MAX);
         assert_eq!((line_with(""), line_with("nowhere")), (None, None));
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::service::base::outcome::unreadable;
-use domain::config::{ConfigId, History, HistoryId};
+use crate::service::base::outcome::table_read_error;
+use domain::config::{ConfigHistoryRow, ConfigId, HistoryId};
 use domain::model::{ConfigKey, Page, PageRequest};
 use domain::state::Reader;
 use engine::error::Result;
@@ -22,15 +22,15 @@ impl Histories {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn page(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<History>> {
-        self.state.history(key, page).map_err(unreadable)
+    pub fn page(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>> {
+        self.state.history(key, page).map_err(table_read_error)
     }
 
     /// The history row before the one with this ID; `None` if either does not exist.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn before(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
+    pub fn previous_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>> {
         let page = |number| PageRequest {
             number,
             size: HISTORY_BATCH_SIZE,
@@ -55,15 +55,17 @@ impl Histories {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
-        self.state.history_row(key, id).map_err(unreadable)
+    pub fn row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>> {
+        self.state.history_row(key, id).map_err(table_read_error)
     }
 
     /// The newest history row of a config. Reads the tables.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn newest(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<History>> {
-        self.state.history_newest(key, config).map_err(unreadable)
+    pub fn newest_row(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<ConfigHistoryRow>> {
+        self.state
+            .newest_history_row(key, config)
+            .map_err(table_read_error)
     }
 }

@@ -1,7 +1,7 @@
 //! Long polling for changes of configs, as in Nacos 1.
 //!
 //! # Why this order
-//! 1. *The current `Moment` is taken first.* Everything that the client has seen is older.
+//! 1. *The current `ReadPoint` is taken first.* Everything that the client has seen is older.
 //! 2. *Then the client is registered, and only then are its MD5s compared.* In the other order, a change between the
 //!    two steps would be found by neither, and the client would wait although it has an old config
 //!    (nacos-protocol.md, "Failure handling").
@@ -29,9 +29,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Configs;
-use super::Name;
-use crate::service::base::freshness::Moment;
-use domain::access::Denied;
+use super::RawConfigName;
+use crate::service::base::freshness::ReadPoint;
+use domain::access::AccessDenied;
 use domain::config::{Client, ClientConfigVersion, SelectedVersion};
 use domain::model::{ConfigKey, Md5};
 use engine::clock;
@@ -41,7 +41,7 @@ use engine::push::{ConfigPush, ItemSelection, Slot};
 use engine::shutdown::Shutdown;
 
 /// Maximum number of configs in a request.
-pub const LISTENED_MAX: usize = 10_000;
+pub const LISTENED_CONFIGS_MAX: usize = 10_000;
 
 /// Delay before an overloaded server returns its error, in milliseconds. It is jittered, because many clients retry
 /// immediately after an error.
@@ -51,7 +51,7 @@ const REJECTION_DELAY_MS: std::ops::Range<u64> = 1_000..3_000;
 const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns whether the client may currently read a config.
-pub type MayRead<'a> = &'a (dyn Fn(&ConfigKey) -> bool + Send + Sync);
+pub type ReadPermissionCheck<'a> = &'a (dyn Fn(&ConfigKey) -> bool + Send + Sync);
 
 /// The configs that a client listens to.
 #[derive(Clone, Debug, Default)]
@@ -91,7 +91,7 @@ impl ListenedConfig {
     ///
     /// # Errors
     /// The name is invalid.
-    pub fn new(name: &Name<'_>, seen: ClientConfigVersion) -> Result<ListenedConfig> {
+    pub fn new(name: &RawConfigName<'_>, seen: ClientConfigVersion) -> Result<ListenedConfig> {
         let key = name.key()?;
         let spelling = match name.namespace {
             None => ClientNamespaceSpelling::Absent,
@@ -128,7 +128,7 @@ impl Configs {
     /// # Errors
     /// `Unavailable`: a config differs, and there is no leader to confirm that this node has the newer version.
     /// `Overloaded`: there are too many watches; this error is delayed so that the client does not retry immediately.
-    /// `Denied`: the client may no longer read any of the configs.
+    /// `AccessDenied`: the client may no longer read any of the configs.
     ///
     /// # Cancel safety
     /// Dropping the future removes the client's watches.
@@ -136,13 +136,13 @@ impl Configs {
         &self,
         listen: ListenRequest,
         hold: Option<Duration>,
-        may_read: MayRead<'_>,
+        may_read: ReadPermissionCheck<'_>,
     ) -> Result<Vec<ListenedConfig>> {
         match hold {
             None => compare_once(self, listen, clock::now() + self.log.write_timeout(), may_read).await,
             Some(hold) => {
                 let deadline = clock::now() + hold;
-                wait(self, &self.push, &self.stopping, listen, deadline, may_read).await
+                wait_for_changes(self, &self.push, &self.stopping, listen, deadline, may_read).await
             }
         }
     }
@@ -154,31 +154,33 @@ pub(in crate::service) trait ConfigStateSource: Sync {
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
 
     /// Returns the current point in time, for a later ReadIndex wait.
-    fn moment(&self) -> Moment;
+    fn moment(&self) -> ReadPoint;
 
     /// Waits until this node has applied everything that any node could have served at that moment.
     fn caught_up(
         &self,
-        since: Moment,
+        since: ReadPoint,
         deadline: Instant,
     ) -> impl Future<Output = std::result::Result<(), ReadError>> + Send;
 }
 
 impl ConfigStateSource for Configs {
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5> {
-        self.state.select(key, client).map(|selected| match selected {
-            SelectedVersion::Formal(entry) => entry.md5,
-            SelectedVersion::Gray(gray) => gray.md5,
-        })
+        self.state
+            .select_config_version(key, client)
+            .map(|selected| match selected {
+                SelectedVersion::Formal(entry) => entry.md5,
+                SelectedVersion::Gray(gray) => gray.md5,
+            })
     }
 
-    fn moment(&self) -> Moment {
+    fn moment(&self) -> ReadPoint {
         self.freshness.now()
     }
 
-    async fn caught_up(&self, since: Moment, deadline: Instant) -> std::result::Result<(), ReadError> {
+    async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
         let round = |ends| self.log.consensus().read_index(ends);
-        self.freshness.since(since, deadline, round).await
+        self.freshness.wait_for_read_index(since, deadline, round).await
     }
 }
 
@@ -187,7 +189,7 @@ async fn compare_once(
     truth: &impl ConfigStateSource,
     mut listen: ListenRequest,
     deadline: Instant,
-    may_read: MayRead<'_>,
+    may_read: ReadPermissionCheck<'_>,
 ) -> Result<Vec<ListenedConfig>> {
     let asked = truth.moment();
     let mut differing = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
@@ -195,17 +197,17 @@ async fn compare_once(
         truth.caught_up(asked, deadline).await?;
         differing = self::changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
     }
-    Ok(take(&mut listen, &differing.readable))
+    Ok(take_entries(&mut listen, &differing.readable))
 }
 
 /// Registers the client, compares, and waits for changes. The order is explained at the top of this file.
-async fn wait(
+async fn wait_for_changes(
     truth: &impl ConfigStateSource,
     push: &Arc<ConfigPush>,
     stopping: &Shutdown,
     mut listen: ListenRequest,
     deadline: Instant,
-    may_read: MayRead<'_>,
+    may_read: ReadPermissionCheck<'_>,
 ) -> Result<Vec<ListenedConfig>> {
     let asked = truth.moment();
     let keys = listen
@@ -217,7 +219,7 @@ async fn wait(
         drop(listen);
         return Err(reject_after_delay(stopping).await);
     };
-    let stop = stopping.begun();
+    let stop = stopping.wait_for_signal();
     tokio::pin!(stop);
     let (mut which, mut since, mut is_fresh) = (ItemSelection::All, None, false);
     // Changed configs that the client may not read.
@@ -243,13 +245,13 @@ async fn wait(
             push.metrics
                 .notifications
                 .fetch_add(found.readable.len() as u64, Relaxed);
-            return Ok(take(&mut listen, &found.readable));
+            return Ok(take_entries(&mut listen, &found.readable));
         }
         withheld.extend(found.withheld);
         tokio::select! {
             biased;
             () = &mut stop => return Ok(Vec::new()),
-            due = watch.watcher().due() => (which, since) = (due.which, Some(due.since)),
+            due = watch.watcher().wait_for_changes() => (which, since) = (due.which, Some(due.since)),
             () = tokio::time::sleep_until(deadline) => return Ok(Vec::new()),
             () = tokio::time::sleep(PERMISSION_CHECK_INTERVAL), if !withheld.is_empty() => {
                 which = ItemSelection::Some(std::mem::take(&mut withheld));
@@ -268,12 +270,12 @@ struct ChangedEntries {
 }
 
 /// # Errors
-/// `Denied`: a config has changed, and the client may read none of those that it listens to.
+/// `AccessDenied`: a config has changed, and the client may read none of those that it listens to.
 fn changed_entries(
     truth: &impl ConfigStateSource,
     listen: &ListenRequest,
     which: &ItemSelection<Slot>,
-    may_read: MayRead<'_>,
+    may_read: ReadPermissionCheck<'_>,
 ) -> Result<ChangedEntries> {
     let client = Client {
         ip: &listen.ip,
@@ -283,7 +285,8 @@ fn changed_entries(
     let mut found = ChangedEntries::default();
     let mut look = |at: usize| {
         let entry = listen.entries.get(at);
-        let Some(entry) = entry.filter(|entry| !entry.seen.is(truth.md5(&entry.key, &client))) else {
+        let Some(entry) = entry.filter(|entry| !entry.seen.is_up_to_date(truth.md5(&entry.key, &client)))
+        else {
             return;
         };
         match may_read(&entry.key) {
@@ -299,13 +302,13 @@ fn changed_entries(
         && found.readable.is_empty()
         && !listen.entries.iter().any(|entry| may_read(&entry.key));
     if is_refused {
-        return Err(Denied::NotAllowed.into());
+        return Err(AccessDenied::NotAllowed.into());
     }
     Ok(found)
 }
 
 /// The entries at these positions, which must be in ascending order.
-fn take(listen: &mut ListenRequest, positions: &[usize]) -> Vec<ListenedConfig> {
+fn take_entries(listen: &mut ListenRequest, positions: &[usize]) -> Vec<ListenedConfig> {
     let mut wanted = positions.iter().peekable();
     let entries = std::mem::take(&mut listen.entries).into_iter().enumerate();
     entries
@@ -316,7 +319,7 @@ fn take(listen: &mut ListenRequest, positions: &[usize]) -> Vec<ListenedConfig> 
 async fn reject_after_delay(stopping: &Shutdown) -> Error {
     let pause = Duration::from_millis(rand::random_range(REJECTION_DELAY_MS));
     tokio::select! {
-        () = stopping.begun() => {}
+        () = stopping.wait_for_signal() => {}
         () = tokio::time::sleep(pause) => {}
     }
     Error::Overloaded(engine::push::TooManyWatches.to_string())

@@ -12,12 +12,12 @@ use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Reader;
 use engine::push::ConfigPush;
 
-/// Maximum size of a response to a peer, in bytes as counted by [`cost_bytes`]. Additional configs are omitted. This is
+/// Maximum size of a response to a peer, in bytes as counted by [`json_size_bound`]. Additional configs are omitted. This is
 /// enough for 30,000 configs with names of typical length, more than an operator will read.
 const RESPONSE_BYTES_MAX: usize = 6 << 20;
 
 /// The listeners of a config: for each address the MD5 of its version, or an empty string if it has none.
-type Addresses = BTreeMap<String, String>;
+type Md5ByAddress = BTreeMap<String, String>;
 
 /// A config that a client listens to, as sent between nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,20 +32,20 @@ pub(in crate::service) struct ListenedConfigReport {
 
 /// Reports for operators about the clients that listen to configs, on this node and on all nodes.
 #[derive(Debug)]
-pub struct Listeners {
+pub struct ConfigListenerReports {
     pub(super) state: Arc<Reader>,
     pub(super) push: Arc<ConfigPush>,
     pub(super) others: PeerQuerier,
 }
 
-impl Listeners {
+impl ConfigListenerReports {
     /// Clients of this node that listen to a config: their addresses and the versions that they have.
-    pub fn listeners_of(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
-        self.push.listeners_of(key)
+    pub fn local_listeners(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
+        self.push.listener_addresses(key)
     }
 
     /// Configs that clients with this address listen to on this node, with the versions that they have.
-    pub fn listened_from(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
+    pub fn local_listened_configs(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
         self.push.configs_by_address(ip)
     }
 
@@ -57,13 +57,13 @@ impl Listeners {
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
         };
-        let others = self.others.query::<Addresses>(&question).await;
+        let others = self.others.query::<Md5ByAddress>(&question).await;
         let others = others.into_iter().filter_map(|(_, answer)| answer);
         let mut all: BTreeMap<_, _> = others
             .flatten()
             .map(|(ip, md5)| (ip, ClientConfigVersion::parse(&md5)))
             .collect();
-        all.extend(self.listeners_of(key));
+        all.extend(self.local_listeners(key));
         all
     }
 
@@ -72,37 +72,37 @@ impl Listeners {
         let question = PeerQuery::Listened { ip: ip.to_owned() };
         let others = self.others.query::<Vec<ListenedConfigReport>>(&question).await;
         let others = others.into_iter().filter_map(|(_, answer)| answer);
-        let mut all: BTreeMap<_, _> = others.flatten().map(|one| one.read()).collect();
-        all.extend(self.listened_from(ip));
+        let mut all: BTreeMap<_, _> = others.flatten().map(|one| one.to_key_and_version()).collect();
+        all.extend(self.local_listened_configs(ip));
         all
     }
 
     /// Handles [`PeerQuery::Listeners`].
-    pub(in crate::service) fn handle_listeners_query(&self, key: &ConfigKey) -> Addresses {
-        let all = self.listeners_of(key).into_iter();
-        all.map(|(ip, seen)| (ip, seen.md5_text())).collect()
+    pub(in crate::service) fn handle_listeners_query(&self, key: &ConfigKey) -> Md5ByAddress {
+        let all = self.local_listeners(key).into_iter();
+        all.map(|(ip, seen)| (ip, seen.md5_string())).collect()
     }
 
     /// Handles [`PeerQuery::Listened`].
     pub(in crate::service) fn handle_listened_query(&self, ip: &str) -> Vec<ListenedConfigReport> {
         let mut bytes = 0;
-        let all = self.listened_from(ip).into_iter();
+        let all = self.local_listened_configs(ip).into_iter();
         all.take_while(|(key, _)| {
-            bytes += cost_bytes(key);
+            bytes += json_size_bound(key);
             bytes <= RESPONSE_BYTES_MAX
         })
         .map(|(key, seen)| ListenedConfigReport {
             namespace: key.namespace().to_owned(),
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
-            md5: seen.md5_text(),
+            md5: seen.md5_string(),
         })
         .collect()
     }
 }
 
 impl ListenedConfigReport {
-    fn read(&self) -> (ConfigKey, ClientConfigVersion) {
+    fn to_key_and_version(&self) -> (ConfigKey, ClientConfigVersion) {
         let namespace = NamespaceId::new(&self.namespace);
         let key = ConfigKey::new(&namespace, &self.group, &self.data_id);
         (key, ClientConfigVersion::parse(&self.md5))
@@ -110,7 +110,7 @@ impl ListenedConfigReport {
 }
 
 /// Upper bound for the size of a config in JSON, given the characters that names may contain.
-fn cost_bytes(key: &ConfigKey) -> usize {
+fn json_size_bound(key: &ConfigKey) -> usize {
     100 + key.as_bytes().len()
 }
 
@@ -131,7 +131,7 @@ mod tests {
                 namespace: namespace.to_owned(),
                 group: "g".to_owned(),
                 data_id: "d".to_owned(),
-                md5: seen.md5_text(),
+                md5: seen.md5_string(),
             };
             let bytes = serde_json::to_vec(&listened).expect("JSON");
             let back: ListenedConfigReport = serde_json::from_slice(&bytes).expect("JSON");
@@ -140,7 +140,7 @@ mod tests {
             } else {
                 seen
             };
-            assert_eq!(back.read(), (key, shown));
+            assert_eq!(back.to_key_and_version(), (key, shown));
         }
         let newer = br#"{"group":"g","data_id":"d","port":7}"#;
         assert!(serde_json::from_slice::<ListenedConfigReport>(newer).is_ok());

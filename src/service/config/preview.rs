@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Configs, Listeners};
+use super::{ConfigListenerReports, Configs};
 use crate::service::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
-use domain::config::{Entry, GrayRule, History, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_terms};
+use domain::config::{
+    ConfigHistoryRow, Entry, GrayRule, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_terms,
+};
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 
@@ -18,7 +20,7 @@ const ADDRESSES_MAX: usize = 20;
 
 /// A config that differs between two namespaces.
 #[derive(Clone, Debug)]
-pub struct Difference {
+pub struct ConfigDifference {
     /// The config in the source namespace; `None` if it exists only in the target.
     pub from: Option<Arc<Entry>>,
     /// The config in the target namespace; `None` if it exists only in the source.
@@ -40,13 +42,13 @@ pub struct GrayRuleMatches {
 
 impl Configs {
     /// Configs that differ between two namespaces, sorted by group and Data ID, and the number of identical ones.
-    pub fn compare(
+    pub fn compare_namespaces(
         &self,
         from: &NamespaceId,
         seen_from: &VisibilityFilter,
         to: &NamespaceId,
         seen_to: &VisibilityFilter,
-    ) -> (Vec<Difference>, usize) {
+    ) -> (Vec<ConfigDifference>, usize) {
         let all = |namespace: &NamespaceId, visible: &VisibilityFilter| {
             let mut found = BTreeMap::new();
             self.state
@@ -66,11 +68,11 @@ impl Configs {
                 continue;
             }
             let from = Some(one);
-            differences.insert(name, Difference { from, to: other });
+            differences.insert(name, ConfigDifference { from, to: other });
         }
         let only_there = to.into_iter().map(|(name, other)| {
             let to = Some(other);
-            (name, Difference { from: None, to })
+            (name, ConfigDifference { from: None, to })
         });
         differences.extend(only_there);
         (differences.into_values().collect(), equal)
@@ -84,22 +86,22 @@ impl Configs {
         &self,
         namespaces: &[NamespaceId],
         visible: &VisibilityFilter,
-    ) -> Result<Vec<History>> {
+    ) -> Result<Vec<ConfigHistoryRow>> {
         let wanted = |key: &ConfigKey| {
             let mut namespaces = namespaces.iter();
             namespaces.any(|namespace| namespace.as_str() == key.namespace())
-                && visible.shows(&Resource::config(key))
+                && visible.is_visible(&Resource::config(key))
         };
         let mut gone = self
             .state
             .deleted_configs(wanted)
-            .map_err(crate::service::base::outcome::unreadable)?;
+            .map_err(crate::service::base::outcome::table_read_error)?;
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
     }
 }
 
-impl Listeners {
+impl ConfigListenerReports {
     /// The listeners of a config on all nodes that would see a gray version.
     ///
     /// # Errors
@@ -139,7 +141,7 @@ impl Listeners {
     ) -> Result<GrayRuleMatches> {
         let kind = RuleKind::from_name(kind);
         let version = match kind {
-            RuleKind::LabelTerms => label_terms::version_of(expression),
+            RuleKind::LabelTerms => label_terms::required_format_version(expression),
             _ => RULE_VERSION,
         };
         let rule = GrayRule {
@@ -149,7 +151,7 @@ impl Listeners {
             priority: LABEL_PRIORITY,
         };
         rule.check().map_err(crate::service::release::gray_error)?;
-        let (listening, addresses) = self.push.matching(key, &rule);
+        let (listening, addresses) = self.push.listeners_matching_gray_rule(key, &rule);
         Ok(GrayRuleMatches {
             listening,
             reached: addresses.len(),

@@ -10,7 +10,7 @@ use engine::error::{Error, Result};
 
 /// The name of a config as sent by a client.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Name<'a> {
+pub struct RawConfigName<'a> {
     /// The `tenant` or `namespaceId` request parameter.
     pub namespace: Option<&'a str>,
     /// The `group` or `groupName` request parameter.
@@ -19,10 +19,10 @@ pub struct Name<'a> {
     pub data_id: Option<&'a str>,
 }
 
-impl<'a> Name<'a> {
+impl<'a> RawConfigName<'a> {
     /// The name of a stored config.
-    pub fn of(key: &'a ConfigKey) -> Name<'a> {
-        Name {
+    pub fn from_key(key: &'a ConfigKey) -> RawConfigName<'a> {
+        RawConfigName {
             namespace: Some(key.namespace()),
             group: Some(key.group()),
             data_id: Some(key.data_id()),
@@ -36,10 +36,10 @@ impl<'a> Name<'a> {
     /// The reason for which the name is invalid.
     pub fn key(&self) -> Result<ConfigKey> {
         self.check_characters()?;
-        let data_id = self.data_id.ok_or(Error::missing("dataId"))?;
-        let group = self.group.ok_or(Error::missing("group"))?;
-        validate::key(data_id, group).map_err(invalid)?;
-        let namespace = NamespaceId::from(self.namespace.map(bugs::namespace));
+        let data_id = self.data_id.ok_or(Error::missing_parameter("dataId"))?;
+        let group = self.group.ok_or(Error::missing_parameter("group"))?;
+        validate::key(data_id, group).map_err(to_request_error)?;
+        let namespace = NamespaceId::from(self.namespace.map(bugs::inject_namespace_bug));
         Ok(ConfigKey::new(&namespace, group, data_id))
     }
 
@@ -61,7 +61,7 @@ impl<'a> Name<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct NewConfig<'a> {
     /// Namespace, group and Data ID of the config.
-    pub name: Name<'a>,
+    pub name: RawConfigName<'a>,
     /// Content of the config.
     pub content: Option<Cow<'a, str>>,
     /// Publishes a gray version for clients with this tag.
@@ -99,7 +99,11 @@ pub struct NewConfig<'a> {
 
 impl<'a> NewConfig<'a> {
     /// A config with exactly these attributes.
-    pub fn copy(name: Name<'a>, content: Cow<'a, str>, attributes: &'a Attributes) -> NewConfig<'a> {
+    pub fn with_attributes(
+        name: RawConfigName<'a>,
+        content: Cow<'a, str>,
+        attributes: &'a Attributes,
+    ) -> NewConfig<'a> {
         let Attributes {
             kind,
             app_name,
@@ -142,14 +146,14 @@ impl<'a> NewConfig<'a> {
         } else {
             &validate::PUBLISH_LIMITS
         };
-        validate::attributes(&attributes, limits).map_err(invalid)
+        validate::attributes(&attributes, limits).map_err(to_request_error)
     }
 
     /// The version that the request publishes.
-    pub(super) fn variant(&self) -> VersionSelector {
+    pub(super) fn version_selector(&self) -> VersionSelector {
         let given = |text: Option<&'a str>| text.filter(|text| !text.trim().is_empty());
         match (self.gray, given(self.beta_ips), given(self.tag)) {
-            (Some(gray), ..) => gray.variant(),
+            (Some(gray), ..) => gray.version_selector(),
             (None, Some(ips), _) => VersionSelector::beta(ips),
             (None, None, Some(tag)) => VersionSelector::tag(tag),
             (None, None, None) => VersionSelector::Formal,
@@ -173,7 +177,7 @@ pub struct NewGray<'a> {
 }
 
 impl NewGray<'_> {
-    pub(super) fn variant(&self) -> VersionSelector {
+    pub(super) fn version_selector(&self) -> VersionSelector {
         let kind = RuleKind::from_name(self.kind);
         let version = match kind {
             RuleKind::LabelTerms => self.version,
@@ -191,7 +195,7 @@ impl NewGray<'_> {
     }
 }
 
-pub(super) fn invalid(invalid: ValidationError) -> Error {
+pub(super) fn to_request_error(invalid: ValidationError) -> Error {
     Error::Invalid(invalid.to_string())
 }
 
@@ -199,8 +203,12 @@ pub(super) fn invalid(invalid: ValidationError) -> Error {
 mod tests {
     use super::*;
 
-    fn name<'a>(namespace: Option<&'a str>, group: Option<&'a str>, data_id: Option<&'a str>) -> Name<'a> {
-        Name {
+    fn name<'a>(
+        namespace: Option<&'a str>,
+        group: Option<&'a str>,
+        data_id: Option<&'a str>,
+    ) -> RawConfigName<'a> {
+        RawConfigName {
             namespace,
             group,
             data_id,
@@ -209,12 +217,15 @@ mod tests {
 
     #[test]
     fn names_are_validated_in_java_server_order() {
-        let wrong = |name: Name<'_>| name.key().unwrap_err();
+        let wrong = |name: RawConfigName<'_>| name.key().unwrap_err();
         // Illegal characters are reported first, even if another part is missing.
         assert!(matches!(wrong(name(None, None, Some("a b"))), Error::Illegal(_)));
         assert!(matches!(wrong(name(Some("a b"), None, None)), Error::Illegal(_)));
-        assert_eq!(wrong(name(None, None, None)), Error::missing("dataId"));
-        assert_eq!(wrong(name(None, None, Some("a"))), Error::missing("group"));
+        assert_eq!(wrong(name(None, None, None)), Error::missing_parameter("dataId"));
+        assert_eq!(
+            wrong(name(None, None, Some("a"))),
+            Error::missing_parameter("group")
+        );
         assert_eq!(
             wrong(name(None, Some("g"), Some(""))),
             Error::Invalid("invalid dataId : ".to_owned())

@@ -36,14 +36,14 @@ impl Configs {
                 continue;
             }
             if let Some(key) = &key {
-                rights.permit(&Resource::config(key), action)?;
+                rights.check_permission(&Resource::config(key), action)?;
                 found = true;
             }
             kept.push(*id);
         }
         if !found && namespace.is_some() {
             // Require read permission; otherwise any authenticated user could find out which IDs a namespace has.
-            rights.visible(Kind::Config, namespace.as_ref())?;
+            rights.visibility_filter(Kind::Config, namespace.as_ref())?;
         }
         Ok(kept)
     }

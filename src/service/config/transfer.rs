@@ -1,7 +1,7 @@
 //! Bulk export, import and cloning of configs.
 //!
 //! Each imported config is a single-step release, and all of them share one release ID. As a proposal, they form one
-//! release. A config that must not be overwritten is published on the condition that none exists (`Expectation::Md5`
+//! release. A config that must not be overwritten is published on the condition that none exists (`PublishPrecondition::Md5`
 //! with an MD5 that no content has), so a config that a client publishes concurrently is never lost.
 
 use std::collections::{BTreeSet, HashSet};
@@ -11,15 +11,15 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::Configs;
-use super::{Name, NewConfig};
+use super::{NewConfig, RawConfigName};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Publication, Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
-use domain::config::batch::Expected;
+use domain::config::batch::StepPrecondition;
 use domain::config::{ConfigId, Entry, Query};
-use domain::kinds::Copier;
+use domain::kinds::CopyOperation;
 use domain::model::{ConfigKey, NamespaceId, reserved_names};
 use engine::error::{Error, Result};
 
@@ -28,7 +28,7 @@ const WRITE_CONCURRENCY: usize = 64;
 
 /// How existing configs are treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Policy {
+pub enum ImportConflictPolicy {
     /// The import aborts at the first existing config. Neither that config nor any later one is written.
     Abort,
     /// Existing configs are not changed.
@@ -37,13 +37,13 @@ pub enum Policy {
     Overwrite,
 }
 
-impl Policy {
+impl ImportConflictPolicy {
     /// Parses the name of a policy.
-    pub fn from_name(name: &str) -> Option<Policy> {
+    pub fn from_name(name: &str) -> Option<ImportConflictPolicy> {
         match name {
-            "ABORT" => Some(Policy::Abort),
-            "SKIP" => Some(Policy::Skip),
-            "OVERWRITE" => Some(Policy::Overwrite),
+            "ABORT" => Some(ImportConflictPolicy::Abort),
+            "SKIP" => Some(ImportConflictPolicy::Skip),
+            "OVERWRITE" => Some(ImportConflictPolicy::Overwrite),
             _ => None,
         }
     }
@@ -51,20 +51,20 @@ impl Policy {
 
 /// Target and options of an import.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct ImportTarget {
     /// The target namespace.
     pub namespace: NamespaceId,
     /// How existing configs are treated.
-    pub policy: Policy,
+    pub policy: ImportConflictPolicy,
     /// The caller, including its release options.
     pub caller: Caller,
     /// Author, for callers without a login.
     pub source_user: String,
 }
 
-impl Target {
+impl ImportTarget {
     /// ID of the release, once a config has been written.
-    pub async fn release(&self) -> Option<u64> {
+    pub async fn release_id(&self) -> Option<u64> {
         self.caller.routing.series.as_ref()?.id().await
     }
 }
@@ -106,7 +106,7 @@ pub struct TransferResult {
 }
 
 /// A config to write, with its content.
-type Item = (ConfigDescriptor, String);
+type ConfigWithContent = (ConfigDescriptor, String);
 
 /// Result for one config.
 enum ItemOutcome {
@@ -114,7 +114,7 @@ enum ItemOutcome {
     Written(Option<String>),
     Planned(&'static str, Option<String>),
     /// The config will become a step of the proposal.
-    Proposed(Publication, Expected),
+    Proposed(Publication, StepPrecondition),
     Exists,
     Refused(String),
 }
@@ -133,7 +133,7 @@ impl Configs {
     ) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
         self.state
-            .try_for_each(query, visible, |entry| add(&mut writer, &entry))?;
+            .try_for_each(query, visible, |entry| add_to_archive(&mut writer, &entry))?;
         writer.finish()
     }
 
@@ -143,7 +143,7 @@ impl Configs {
     /// Two of the configs have the same name in different namespaces, which the file format cannot represent.
     pub fn check_exportable(&self, ids: &[ConfigId]) -> Result<()> {
         let mut names = HashSet::new();
-        for entry in ids.iter().filter_map(|id| self.state.by_id(*id)) {
+        for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
             let name = (entry.key.group().to_owned(), entry.key.data_id().to_owned());
             if let Some((group, data_id)) = names.replace(name) {
                 return Err(Error::Invalid(format!(
@@ -161,8 +161,8 @@ impl Configs {
     /// As [`Configs::export`].
     pub fn export_ids(&self, ids: &[ConfigId], form: ManifestFormat, into: impl Write) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
-        for entry in ids.iter().filter_map(|id| self.state.by_id(*id)) {
-            add(&mut writer, &entry)?;
+        for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
+            add_to_archive(&mut writer, &entry)?;
         }
         writer.finish()
     }
@@ -171,12 +171,12 @@ impl Configs {
     ///
     /// # Errors
     /// The namespace does not exist. Errors for individual configs are part of the result.
-    pub async fn import(&self, archive: Archive, target: &Target) -> Result<TransferResult> {
+    pub async fn import(&self, archive: Archive, target: &ImportTarget) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
         let configs = archive.configs();
         let names: Vec<_> = configs.iter().map(|(_, about)| about).collect();
         let mut result = TransferResult {
-            unrecognized: archive.unrecognized().to_vec(),
+            unrecognized: archive.unrecognized_entries().to_vec(),
             ..TransferResult::default()
         };
         let end = self.count_to_write(&names, target, &mut result);
@@ -196,7 +196,7 @@ impl Configs {
             let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();
             self.write_batch(some.into_iter(), target, &mut result).await;
         }
-        self.finish(result, target).await
+        self.open_proposal_if_requested(result, target).await
     }
 
     /// Copies configs to a namespace, optionally with a different group and Data ID.
@@ -206,23 +206,23 @@ impl Configs {
     pub async fn clone_configs(
         &self,
         wanted: &[(ConfigId, Option<String>, Option<String>)],
-        target: &Target,
+        target: &ImportTarget,
     ) -> Result<TransferResult> {
         self.namespaces.get(target.namespace.as_public_str())?;
         let (mut items, mut sources) = (Vec::new(), BTreeSet::new());
         for (id, group, data_id) in wanted {
-            let Some(entry) = self.state.by_id(*id) else {
+            let Some(entry) = self.state.config_by_id(*id) else {
                 continue;
             };
             self.releases
-                .allow(&target.caller, Resource::config(&entry.key), Action::Read)?;
+                .check_permission(&target.caller, Resource::config(&entry.key), Action::Read)?;
             sources.insert(entry.key.namespace_id());
             let mut about = archive_metadata(&entry);
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
             about.data_id = given(data_id).unwrap_or(about.data_id);
             let content = String::from_utf8_lossy(&entry.content);
-            let moved = mcp::moved(
+            let moved = mcp::relocate_config_content(
                 &about.group,
                 &content,
                 Some(&entry.key.namespace_id()),
@@ -233,7 +233,7 @@ impl Configs {
         let names: Vec<_> = items.iter().map(|(about, _)| about.clone()).collect();
         let names: Vec<_> = names.iter().collect();
         let mut result = TransferResult {
-            not_copied: self.not_cloned(sources).await?,
+            not_copied: self.describe_uncloned_resources(sources).await?,
             ..TransferResult::default()
         };
         let end = self.count_to_write(&names, target, &mut result);
@@ -243,16 +243,16 @@ impl Configs {
             let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
             self.write_batch(next.into_iter(), target, &mut result).await;
         }
-        self.finish(result, target).await
+        self.open_proposal_if_requested(result, target).await
     }
 
-    async fn not_cloned(&self, sources: BTreeSet<NamespaceId>) -> Result<Vec<String>> {
+    async fn describe_uncloned_resources(&self, sources: BTreeSet<NamespaceId>) -> Result<Vec<String>> {
         let namespaces = self.namespaces.clone();
         let counted = tokio::task::spawn_blocking(move || {
             let mut named = BTreeSet::new();
             for source in sources {
                 let counts = namespaces.resource_counts(&source)?;
-                let found = Copier::Clone
+                let found = CopyOperation::Clone
                     .skipped_kinds()
                     .filter(|(kind, _)| counts.get(kind) > Some(&0));
                 named.extend(found.map(|(kind, why)| format!("{}: {why}", kind.name())));
@@ -265,9 +265,13 @@ impl Configs {
     }
 
     /// Opens the proposal, if the caller requested one.
-    async fn finish(&self, mut result: TransferResult, target: &Target) -> Result<TransferResult> {
+    async fn open_proposal_if_requested(
+        &self,
+        mut result: TransferResult,
+        target: &ImportTarget,
+    ) -> Result<TransferResult> {
         let (caller, proposed) = (&target.caller, std::mem::take(&mut result.proposed));
-        result.released = self.releases.make(caller, proposed).await?;
+        result.released = self.releases.execute(caller, proposed).await?;
         Ok(result)
     }
 
@@ -275,17 +279,17 @@ impl Configs {
     fn count_to_write(
         &self,
         names: &[&ConfigDescriptor],
-        target: &Target,
+        target: &ImportTarget,
         result: &mut TransferResult,
     ) -> usize {
-        let exists = |about: &&ConfigDescriptor| self.state.get(&key(about, target)).is_some();
-        if target.policy != Policy::Abort {
+        let exists = |about: &&ConfigDescriptor| self.state.get(&target_key(about, target)).is_some();
+        if target.policy != ImportConflictPolicy::Abort {
             return names.len();
         }
         let Some(first) = names.iter().position(exists) else {
             return names.len();
         };
-        let mut rest = names.iter().skip(first).map(|about| item(about, None));
+        let mut rest = names.iter().skip(first).map(|about| import_item(about, None));
         result.failed.extend(rest.next());
         result.skipped.extend(rest);
         first
@@ -293,8 +297,13 @@ impl Configs {
 
     async fn write_batch<'a>(
         &self,
-        some: impl Iterator<Item = (&'a ConfigDescriptor, std::result::Result<Item, String>)>,
-        target: &Target,
+        some: impl Iterator<
+            Item = (
+                &'a ConfigDescriptor,
+                std::result::Result<ConfigWithContent, String>,
+            ),
+        >,
+        target: &ImportTarget,
         result: &mut TransferResult,
     ) {
         let written = some.map(|(about, item)| async move {
@@ -310,31 +319,34 @@ impl Configs {
                     result.written += 1;
                     result
                         .warned
-                        .extend(warning.map(|warning| item(about, Some(warning))));
+                        .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
                 ItemOutcome::Planned(what, warning) => {
                     result.written += 1;
-                    result.planned.push(item(about, Some(what.to_owned())));
+                    result.planned.push(import_item(about, Some(what.to_owned())));
                     result
                         .warned
-                        .extend(warning.map(|warning| item(about, Some(warning))));
+                        .extend(warning.map(|warning| import_item(about, Some(warning))));
                 }
                 ItemOutcome::Proposed(publication, expected) => {
-                    result.planned.push(item(about, Some("propose".to_owned())));
+                    result
+                        .planned
+                        .push(import_item(about, Some("propose".to_owned())));
                     result.proposed.publish(publication, expected);
                 }
-                ItemOutcome::Exists => result.skipped.push(item(about, None)),
-                ItemOutcome::Refused(reason) => result.failed.push(item(about, Some(reason))),
+                ItemOutcome::Exists => result.skipped.push(import_item(about, None)),
+                ItemOutcome::Refused(reason) => result.failed.push(import_item(about, Some(reason))),
             }
         }
     }
 
-    async fn write_one(&self, (about, content): Item, target: &Target) -> ItemOutcome {
-        let old = self.state.get(&key(&about, target));
-        if target.policy != Policy::Overwrite && old.is_some() {
+    async fn write_one(&self, (about, content): ConfigWithContent, target: &ImportTarget) -> ItemOutcome {
+        let old = self.state.get(&target_key(&about, target));
+        if target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
         }
-        let content = mcp::moved(&about.group, &content, None, &target.namespace).unwrap_or(content);
+        let content =
+            mcp::relocate_config_content(&about.group, &content, None, &target.namespace).unwrap_or(content);
         let what = match &old {
             None => "create",
             Some(old) if *old.content == *content.as_bytes() && *old.attributes == about.attributes => {
@@ -343,8 +355,8 @@ impl Configs {
             Some(_) => "overwrite",
         };
         // No content has this MD5, so the config is only written if it does not exist.
-        let only_new = (target.policy != Policy::Overwrite).then_some("0");
-        let name = Name {
+        let only_new = (target.policy != ImportConflictPolicy::Overwrite).then_some("0");
+        let name = RawConfigName {
             namespace: Some(target.namespace.as_str()),
             group: Some(&about.group),
             data_id: Some(&about.data_id),
@@ -352,9 +364,9 @@ impl Configs {
         let new = NewConfig {
             cas_md5: only_new,
             source_user: Some(&target.source_user),
-            ..NewConfig::copy(name, content.into(), &about.attributes)
+            ..NewConfig::with_attributes(name, content.into(), &about.attributes)
         };
-        let publication = match self.prepare(new, &target.caller) {
+        let publication = match self.prepare_publish(new, &target.caller) {
             Ok(publication) => publication,
             Err(error) => return ItemOutcome::Refused(error.to_string()),
         };
@@ -362,7 +374,9 @@ impl Configs {
         if routing.proposal.is_some() {
             return ItemOutcome::Proposed(
                 publication,
-                old.map_or(Expected::Nothing, |old| Expected::Content(old.md5)),
+                old.map_or(StepPrecondition::Nothing, |old| {
+                    StepPrecondition::Content(old.md5)
+                }),
             );
         }
         match self.publish(publication, &target.caller).await {
@@ -376,7 +390,7 @@ impl Configs {
 
 /// Adds a config to an archive. A config whose name denotes a directory is skipped, because it would be extracted
 /// outside the target directory.
-fn add(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
+fn add_to_archive(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
     let is_folder = [entry.key.group(), entry.key.data_id()].map(reserved_names::is_dot_segment);
     if is_folder.contains(&true) {
         return Ok(());
@@ -392,11 +406,11 @@ fn archive_metadata(entry: &Entry) -> ConfigDescriptor {
     }
 }
 
-fn key(about: &ConfigDescriptor, target: &Target) -> ConfigKey {
+fn target_key(about: &ConfigDescriptor, target: &ImportTarget) -> ConfigKey {
     ConfigKey::new(&target.namespace, &about.group, &about.data_id)
 }
 
-fn item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem {
+fn import_item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem {
     ImportItem {
         data_id: about.data_id.clone(),
         group: about.group.clone(),

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Configs, Name, NewConfig};
+use super::{Configs, NewConfig, RawConfigName};
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unreadable;
+use crate::service::base::outcome::table_read_error;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::ai::owner::owner;
 use domain::ai::{Object, mcp};
-use domain::config::batch::{BatchStepError, Expected};
-use domain::config::{Entry, History, HistoryId, Operation, VersionSelector, has_reason};
+use domain::config::batch::{BatchStepError, StepPrecondition};
+use domain::config::{ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, has_reason};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
@@ -24,7 +24,7 @@ use engine::error::{Error, Result};
 const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
 /// Changes with the same reason, by log index: the release ID, its time and its author.
-pub(in crate::service) type ReasonUses = BTreeMap<u64, (u64, i64, String)>;
+pub(in crate::service) type ReleasesByLogIndex = BTreeMap<u64, (u64, i64, String)>;
 
 /// A config version, prompt or skill that the release changed.
 #[derive(Debug, Serialize)]
@@ -60,9 +60,9 @@ pub(in crate::service) enum UndoEffect {
 /// The changes that a release has made to one version of a config.
 struct VersionChanges {
     /// The first change. It contains the content before the release, unless it created the version.
-    first: Option<History>,
+    first: Option<ConfigHistoryRow>,
     /// The later change, made by another release, that follows the history row to be read next.
-    next: Option<History>,
+    next: Option<ConfigHistoryRow>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
     /// The newest change of any version of the config.
@@ -77,17 +77,17 @@ impl Configs {
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
     ) -> Result<(Release, Vec<UndoItem>)> {
-        let mut all = self.changed_by(namespace, ids)?;
+        let mut all = self.collect_version_changes(namespace, ids)?;
         all.retain(|_, changed| {
             let first = changed.first.as_ref();
-            first.is_some_and(|first| changed.is_superseded || !self.is_as_before(first))
+            first.is_some_and(|first| changed.is_superseded || !self.matches_state_before_change(first))
         });
         let firsts = all.values().flat_map(|changed| &changed.first);
-        let subject = self.subject_of(caller, firsts);
+        let subject = self.owning_ai_entry(caller, firsts);
         let mut release = subject
             .as_ref()
             .map_or_else(Release::default, |(namespace, name)| {
-                Release::of_ai(namespace, name)
+                Release::for_ai_entry(namespace, name)
             });
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
@@ -99,7 +99,7 @@ impl Configs {
             let Some(first) = changed.first else { continue };
             if subject.is_none() {
                 self.releases
-                    .allow(caller, Resource::config(&key), Action::Read)?;
+                    .check_permission(caller, Resource::config(&key), Action::Read)?;
             }
             let action = match changed.is_superseded || keeps_ai && is_of_ai(&key) {
                 true => UndoEffect::Keep,
@@ -120,16 +120,18 @@ impl Configs {
 
     /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows reverting
     /// them.
-    fn subject_of<'a>(
+    fn owning_ai_entry<'a>(
         &self,
         caller: &Caller,
-        changes: impl Iterator<Item = &'a History>,
+        changes: impl Iterator<Item = &'a ConfigHistoryRow>,
     ) -> Option<(NamespaceId, String)> {
         let mut subjects = BTreeSet::new();
         for change in changes {
             let (key, name) = (&change.key, owner(change.key.group(), &change.attributes)?);
             let is_other = |now: Arc<Entry>| owner(key.group(), &now.attributes) != Some(name);
-            if self.state.get(key).is_some_and(is_other) || !self.may_refer(caller, change, name) {
+            if self.state.get(key).is_some_and(is_other)
+                || !self.has_reference_permissions(caller, change, name)
+            {
                 return None;
             }
             subjects.insert((key.namespace_id(), name.to_owned()));
@@ -139,38 +141,43 @@ impl Configs {
             subjects.is_empty()
                 && self
                     .releases
-                    .allow(caller, entry, caller.routing.action())
+                    .check_permission(caller, entry, caller.routing.required_action())
                     .is_ok()
         })
     }
 
     /// Whether the caller has permission for each foreign service that the restored version of an MCP server refers to.
-    fn may_refer(&self, caller: &Caller, change: &History, name: &str) -> bool {
-        let is_restored = change.key.group() == mcp::SERVERS && change.operation != Operation::Insert;
+    fn has_reference_permissions(&self, caller: &Caller, change: &ConfigHistoryRow, name: &str) -> bool {
+        let is_restored =
+            change.key.group() == mcp::MCP_SERVER_GROUP && change.operation != Operation::Insert;
         let server = is_restored.then(|| serde_json::from_slice::<Object>(&change.content).ok());
-        server.flatten().iter().flat_map(mcp::references).all(|it| {
-            let service = ServiceKey::new(&NamespaceId::new(&it.namespace), &it.group, &it.service);
-            let is_own = service.namespace() == change.key.namespace()
-                && mcp::owner_of(&service).as_deref() == Some(name);
-            let is_allowed = |action| {
-                self.releases
-                    .allow(caller, Resource::service(&service), action)
-                    .is_ok()
-            };
-            is_own || is_allowed(Action::Read) || is_allowed(Action::Write)
-        })
+        server
+            .flatten()
+            .iter()
+            .flat_map(mcp::service_references)
+            .all(|it| {
+                let service = ServiceKey::new(&NamespaceId::new(&it.namespace), &it.group, &it.service);
+                let is_own = service.namespace() == change.key.namespace()
+                    && mcp::owning_server_name(&service).as_deref() == Some(name);
+                let is_allowed = |action| {
+                    self.releases
+                        .check_permission(caller, Resource::service(&service), action)
+                        .is_ok()
+                };
+                is_own || is_allowed(Action::Read) || is_allowed(Action::Write)
+            })
     }
 
     /// The most recent releases with this reason. Those that the caller may revert are preferred, because several teams
     /// may use the same reason. `times` contains the releases of prompts and skills.
-    pub(in crate::service) fn last_with_reason(
+    pub(in crate::service) fn latest_releases_with_reason(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         reason: &str,
-        mut times: ReasonUses,
+        mut times: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
-        let (mut of_others, mut newer) = (ReasonUses::new(), Vec::<History>::new());
+        let (mut of_others, mut newer) = (ReleasesByLogIndex::new(), Vec::<ConfigHistoryRow>::new());
         let read = self.state.for_each_change(namespace, |row| {
             newer.retain(|next| next.key == row.key);
             let next = newer
@@ -183,13 +190,17 @@ impl Configs {
             let is_own = StoredKind::is_ai_group(row.key.group())
                 || self
                     .releases
-                    .allow(caller, Resource::config(&row.key), caller.routing.action())
+                    .check_permission(
+                        caller,
+                        Resource::config(&row.key),
+                        caller.routing.required_action(),
+                    )
                     .is_ok();
             let uses = if is_own { &mut times } else { &mut of_others };
             uses.insert(row.id.index(), (row.release, row.at_ms, row.user.to_string()));
             ControlFlow::Break(())
         });
-        read.map_err(unreadable)?;
+        read.map_err(table_read_error)?;
         if times.is_empty() {
             times = of_others;
         }
@@ -210,7 +221,7 @@ impl Configs {
     }
 
     /// The versions that were changed since the releases began, by config and gray name.
-    fn changed_by(
+    fn collect_version_changes(
         &self,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
@@ -230,7 +241,8 @@ impl Configs {
             if ids.contains(&row.release) {
                 if let Some(next) = changed.next.take() {
                     // Later changes are ignored if they were reverted.
-                    changed.is_superseded = changed.first.is_some() || !self.is_as_before(&next);
+                    changed.is_superseded =
+                        changed.first.is_some() || !self.matches_state_before_change(&next);
                 }
                 changed.first = Some(row);
             } else {
@@ -238,20 +250,21 @@ impl Configs {
             }
             ControlFlow::Continue(())
         });
-        read.map_err(unreadable)?;
+        read.map_err(table_read_error)?;
         Ok(found)
     }
 
     /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
-    fn is_noop_publish(&self, row: &History, next: Option<&History>) -> bool {
-        let is_same = |next: &History| {
+    fn is_noop_publish(&self, row: &ConfigHistoryRow, next: Option<&ConfigHistoryRow>) -> bool {
+        let is_same = |next: &ConfigHistoryRow| {
             (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
         };
-        row.operation == Operation::Update && next.map_or_else(|| self.is_as_before(row), is_same)
+        row.operation == Operation::Update
+            && next.map_or_else(|| self.matches_state_before_change(row), is_same)
     }
 
     /// Whether a version is currently the same as before this change.
-    fn is_as_before(&self, change: &History) -> bool {
+    fn matches_state_before_change(&self, change: &ConfigHistoryRow) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
         let is_same = match &change.variant {
             VersionSelector::Formal => self
@@ -259,7 +272,7 @@ impl Configs {
                 .get(key)
                 .map(|now| (now.md5, &now.attributes) == before),
             VersionSelector::Gray { name, rule } => {
-                let now = self.state.gray(key, name);
+                let now = self.state.gray_version(key, name);
                 now.map(|now| (now.md5, &now.attributes) == before && now.rule == *rule)
             }
         };
@@ -288,24 +301,24 @@ impl Configs {
     fn add_revert_step(
         &self,
         caller: &Caller,
-        change: &History,
+        change: &ConfigHistoryRow,
         release: &mut Release,
     ) -> Result<UndoEffect> {
         let key = &change.key;
         let now = match &change.variant {
             VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
-            VersionSelector::Gray { name, .. } => self.state.gray(key, name).map(|gray| gray.md5),
+            VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
         };
-        let expected = now.map_or(Expected::Nothing, Expected::Content);
+        let expected = now.map_or(StepPrecondition::Nothing, StepPrecondition::Content);
         if change.operation == Operation::Insert {
-            let removal = self.removal(key.clone(), &change.variant, caller);
+            let removal = self.removal_step(key.clone(), &change.variant, caller);
             release.remove(removal, expected);
             return Ok(UndoEffect::Remove);
         }
         let content = String::from_utf8_lossy(&change.content);
-        let mut publication = self.publication(
+        let mut publication = self.build_publication(
             key.clone(),
-            NewConfig::copy(Name::of(key), content, &change.attributes),
+            NewConfig::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
             caller,
         );
         publication.publish.variant = change.variant.clone();

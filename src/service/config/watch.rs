@@ -39,7 +39,7 @@ use self::withheld::WithheldConfig;
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
-use crate::service::base::freshness::Moment;
+use crate::service::base::freshness::ReadPoint;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5};
 use engine::clock;
@@ -57,7 +57,7 @@ pub use rust_sdk::ListenerInfo;
 
 /// Maximum number of configs that a connection may listen to. Some SDKs open one connection for every 3,000, others use
 /// a single one.
-pub const WATCHED_MAX: usize = 100_000;
+pub const WATCHED_CONFIGS_MAX: usize = 100_000;
 
 /// Timeout for a listen request that needs a leader. SDKs wait 3 s for the response.
 const LISTEN_TIMEOUT: Duration = Duration::from_millis(2_500);
@@ -83,7 +83,7 @@ const KEYS_PER_YIELD: usize = 256;
 #[derive(Debug)]
 pub struct ConfigWatch {
     watcher: Arc<ConfigWatcher>,
-    inner: Mutex<Inner>,
+    inner: Mutex<ConfigWatchState>,
     listens: watch::Sender<ListenActivity>,
     /// True if the client ignores the response to a listen request for a single config.
     looks_away: bool,
@@ -112,7 +112,7 @@ impl Drop for ListenGuard<'_> {
 }
 
 #[derive(Debug)]
-struct Inner {
+struct ConfigWatchState {
     watch: Watch,
     /// Slots by config key. A B-tree is used because a hash table that has just doubled would use more memory than the
     /// rest of a listener's state.
@@ -124,7 +124,7 @@ struct Inner {
     withheld: HashMap<ConfigKey, WithheldConfig>,
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
-    asked: Option<Moment>,
+    asked: Option<ReadPoint>,
     /// The namespace spelling of the last config that the client sent.
     spelling: Arc<ClientNamespaceSpelling>,
 }
@@ -141,7 +141,7 @@ struct WatchedConfig {
 }
 
 /// Sends notifications to a client.
-pub trait Pusher: Sized {
+pub trait ConfigPusher: Sized {
     /// True if the client may be notified of a config that it does not listen to.
     fn may_notify(&self, key: &ConfigKey) -> bool;
 
@@ -165,7 +165,7 @@ pub struct ConfigNotification<'a> {
 /// The client has not acknowledged a notification after all retries and must be disconnected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a notification was never acknowledged")]
-pub struct Unresponsive;
+pub struct ClientUnresponsive;
 
 impl Configs {
     /// Registers a connection without watches. Dropping the result removes all its watches.
@@ -190,7 +190,7 @@ impl Configs {
     ) -> Result<Vec<ListenedConfig>> {
         let deadline = clock::now() + LISTEN_TIMEOUT.min(self.log.write_timeout());
         watch.watcher.set_tag(tag);
-        bugs::listen(self, &watch.watcher, &mut entries);
+        bugs::inject_listen_bug(self, &watch.watcher, &mut entries);
         let answer = listen(self, watch, entries, deadline).await;
         if let Err(Error::Overloaded(_)) = answer {
             self.push.metrics.refused.fetch_add(1, Relaxed);
@@ -205,20 +205,20 @@ impl Configs {
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Notifications that were not sent are lost.
-    pub async fn notify(&self, watch: &ConfigWatch, pusher: &impl Pusher) -> Unresponsive {
-        deliver(self, watch, pusher, &self.push.metrics, &self.metrics.grpc.pushes).await
+    pub async fn run_notifier(&self, watch: &ConfigWatch, pusher: &impl ConfigPusher) -> ClientUnresponsive {
+        deliver_notifications(self, watch, pusher, &self.push.metrics, &self.metrics.grpc.pushes).await
     }
 }
 
 impl ConfigWatch {
     /// Creates the watch state of a connection that was opened at `came`. The client may have received its versions
     /// from another node that is ahead of this one.
-    fn new(push: &Arc<ConfigPush>, who: &ListenerInfo<'_>, came: Moment) -> ConfigWatch {
-        let watch = push.open(who.id, who.ip, who.tag, who.labels.cloned());
-        let silence = UnreportedListens::of(who, push);
+    fn new(push: &Arc<ConfigPush>, who: &ListenerInfo<'_>, came: ReadPoint) -> ConfigWatch {
+        let watch = push.register_client(who.id, who.ip, who.tag, who.labels.cloned());
+        let silence = UnreportedListens::for_client(who, push);
         ConfigWatch {
             watcher: Arc::clone(watch.watcher()),
-            inner: Mutex::new(Inner {
+            inner: Mutex::new(ConfigWatchState {
                 watch,
                 by_key: BTreeMap::new(),
                 watched: Vec::new(),
@@ -266,7 +266,7 @@ impl ConfigWatch {
         // The lock is taken for each config separately: a request may name 10,000, and notifications must not wait for
         // all of them.
         for key in keys {
-            self.inner().remove(key);
+            self.lock_state().remove(key);
         }
     }
 
@@ -274,7 +274,7 @@ impl ConfigWatch {
     /// [`Self::record_received`] must be called: the client was notified, and may report its new version only minutes
     /// later.
     pub fn record_read(&self, key: &ConfigKey) -> bool {
-        let mut inner = self.inner();
+        let mut inner = self.lock_state();
         let Some(watched) = inner.watched_mut(key) else {
             return false;
         };
@@ -284,26 +284,26 @@ impl ConfigWatch {
 
     /// Records that the client has received this version of a config.
     pub fn record_received(&self, key: &ConfigKey, md5: Md5) {
-        if let Some(slot) = self.inner().by_key.get(key) {
-            self.watcher.set_received(*slot, Some(md5));
+        if let Some(slot) = self.lock_state().by_key.get(key) {
+            self.watcher.set_received_version(*slot, Some(md5));
         }
     }
 
     /// True if the client was notified of this config and has not refreshed it since.
     fn is_refresh_pending(&self, key: &ConfigKey) -> bool {
-        self.inner()
+        self.lock_state()
             .watched_mut(key)
             .is_some_and(|watched| watched.owes_look)
     }
 
     /// The configs that the connection listens to.
     pub fn keys(&self) -> Vec<ConfigKey> {
-        self.inner().by_key.keys().cloned().collect()
+        self.lock_state().by_key.keys().cloned().collect()
     }
 
     /// Number of watches.
     pub fn len(&self) -> usize {
-        self.inner().by_key.len()
+        self.lock_state().by_key.len()
     }
 
     /// True if there are no watches.
@@ -314,45 +314,45 @@ impl ConfigWatch {
     /// Also sends a notification if the client may ignore the response that reports the change.
     fn notify_if_response_ignored(&self, key: &ConfigKey) {
         if self.looks_away
-            && let Some(slot) = self.inner().by_key.get(key).copied()
+            && let Some(slot) = self.lock_state().by_key.get(key).copied()
         {
             self.watcher.mark(slot, clock::now());
         }
     }
 
     /// A notification for a config; `None` if the client no longer listens to it.
-    fn send_notification<C: Pusher>(
+    fn send_notification<C: ConfigPusher>(
         &self,
         key: &ConfigKey,
         pusher: &C,
     ) -> Option<impl Future<Output = bool> + Send + 'static + use<C>> {
-        let mut inner = self.inner();
+        let mut inner = self.lock_state();
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
-            None => self.silence.as_ref()?.spelling_of(key)?,
+            None => self.silence.as_ref()?.namespace_spelling(key)?,
         };
         Some(pusher.send_notification(ConfigNotification { key, namespace }))
     }
 
-    fn inner(&self) -> MutexGuard<'_, Inner> {
+    fn lock_state(&self) -> MutexGuard<'_, ConfigWatchState> {
         // A poisoned lock is ignored: only failed assertions can panic while it is held.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Inner {
+impl ConfigWatchState {
     /// Adds or updates a watch with the version that the client has. `asked` is a moment before the client's request.
     ///
     /// # Errors
     /// There are too many watches.
-    fn put(
+    fn upsert_watch(
         &mut self,
         truth: &impl ConfigStateSource,
         entry: &mut ListenedConfig,
-        asked: Moment,
+        asked: ReadPoint,
     ) -> std::result::Result<(), TooManyWatches> {
         self.withheld.remove(&entry.key);
-        let is_full = self.len() >= WATCHED_MAX;
+        let is_full = self.len() >= WATCHED_CONFIGS_MAX;
         if *self.spelling != entry.spelling {
             self.spelling = Arc::new(entry.spelling.clone());
         }
@@ -360,7 +360,7 @@ impl Inner {
             Some(slot) => {
                 let said_before = self.watch.client_version(slot);
                 self.watch.set_client_version(slot, entry.seen);
-                self.watch.watcher().set_received(slot, None);
+                self.watch.watcher().set_received_version(slot, None);
                 if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
                     watched.spelling = Arc::clone(&self.spelling);
                     watched.was_notified = false;
@@ -409,7 +409,7 @@ impl Inner {
             .watch
             .watcher()
             .as_client(|client| truth.md5(&entry.key, client));
-        entry.seen.is(now)
+        entry.seen.is_up_to_date(now)
     }
 
     /// Number of configs that the client has requested.
@@ -423,7 +423,7 @@ impl Inner {
             return;
         };
         self.watch.remove(slot);
-        self.watch.watcher().set_received(slot, None);
+        self.watch.watcher().set_received_version(slot, None);
         if let Some(watched) = self.watched.get_mut(slot.0) {
             *watched = None;
         }
@@ -437,7 +437,7 @@ impl Inner {
         Some(watched.key.clone())
     }
 
-    /// Like [`Inner::mark_notified`], but returns `None` if the client certainly has the current version.
+    /// Like [`ConfigWatchState::mark_notified`], but returns `None` if the client certainly has the current version.
     fn mark_if_possibly_stale(&mut self, truth: &impl ConfigStateSource, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
         if !watched.was_notified {
@@ -447,7 +447,7 @@ impl Inner {
                 .unwrap_or(ClientConfigVersion::Other);
             let watcher = self.watch.watcher();
             let now = watcher.as_client(|client| truth.md5(&watched.key, client));
-            if seen.is(now) {
+            if seen.is_up_to_date(now) {
                 return None;
             }
         }
@@ -478,7 +478,7 @@ async fn listen(
     if let [only] = &*entries {
         watch.notify_if_response_ignored(&only.key);
     }
-    let asked = watch.inner().asked.unwrap_or(asked);
+    let asked = watch.lock_state().asked.unwrap_or(asked);
     truth.caught_up(asked, deadline).await?;
     // Changes that were applied in the meantime are included. Their notifications are redundant but harmless.
     let mut changed = Vec::new();
@@ -494,12 +494,12 @@ fn register(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     entries: &mut [ListenedConfig],
-    asked: Moment,
+    asked: ReadPoint,
 ) -> std::result::Result<(), TooManyWatches> {
-    let mut inner = watch.inner();
+    let mut inner = watch.lock_state();
     entries
         .iter_mut()
-        .try_for_each(|entry| inner.put(truth, entry, asked))
+        .try_for_each(|entry| inner.upsert_watch(truth, entry, asked))
 }
 
 /// The configs that differ from what the client has. With `marks_notified`, they are marked as reported to the client.
@@ -509,7 +509,7 @@ fn changed_entries<'a>(
     entries: &'a [ListenedConfig],
     marks_notified: bool,
 ) -> Vec<&'a ListenedConfig> {
-    let mut inner = watch.inner();
+    let mut inner = watch.lock_state();
     let differ = entries
         .iter()
         .filter(|entry| !inner.client_is_current(truth, entry));
@@ -525,16 +525,19 @@ fn changed_entries<'a>(
 }
 
 /// Sends notifications until the client fails to acknowledge.
-async fn deliver(
+async fn deliver_notifications(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    pusher: &impl Pusher,
+    pusher: &impl ConfigPusher,
     metrics: &metrics::Push,
     pushes: &metrics::Pushes,
-) -> Unresponsive {
+) -> ClientUnresponsive {
     let (mut outbox, mut under_way) = (Outbox::default(), RunningPushes::default());
     let mut reminders = Reminders::default();
-    let mut guesses = watch.silence.as_ref().and_then(UnreportedListens::begin);
+    let mut guesses = watch
+        .silence
+        .as_ref()
+        .and_then(UnreportedListens::take_speculative_changes);
     loop {
         while let Some((key, since)) = outbox.take() {
             match watch.send_notification(&key, pusher) {
@@ -545,13 +548,13 @@ async fn deliver(
                         .observe(clock::now().saturating_duration_since(since));
                     metrics.notifications.fetch_add(1, Relaxed);
                 }
-                None => outbox.drop_sent(&key),
+                None => outbox.cancel_sent_push(&key),
             }
         }
         pushes.retried.fetch_add(outbox.take_retries(), Relaxed);
-        let (rest_ends, reminds_at) = (outbox.wakes_at(), reminders.wakes_at());
+        let (rest_ends, reminds_at) = (outbox.next_deadline(), reminders.next_deadline());
         tokio::select! {
-            due = watch.watcher.due() => {
+            due = watch.watcher.wait_for_changes() => {
                 watch.wait_for_listens().await;
                 wait_for_read_index(truth, watch).await;
                 enqueue_changes(truth, watch, due, &mut outbox, &mut reminders).await;
@@ -564,32 +567,36 @@ async fn deliver(
             }
             ended = under_way.next_completed() => for (key, taken) in ended {
                 if taken {
-                    outbox.acked(&key);
-                    reminders.acknowledged(&key, clock::now());
-                } else if !watch.inner().by_key.contains_key(&key) {
-                    outbox.drop_sent(&key);
-                } else if outbox.failed(&key, clock::now()) == PushFailureAction::GiveUp {
+                    outbox.on_ack(&key);
+                    reminders.on_ack(&key, clock::now());
+                } else if !watch.lock_state().by_key.contains_key(&key) {
+                    outbox.cancel_sent_push(&key);
+                } else if outbox.on_failure(&key, clock::now()) == PushFailureAction::GiveUp {
                     pushes.given_up.fetch_add(1, Relaxed);
-                    return Unresponsive;
+                    return ClientUnresponsive;
                 }
             },
             () = tokio::time::sleep_until(rest_ends.unwrap_or_else(clock::now)), if rest_ends.is_some() => {
-                outbox.wake(clock::now());
+                outbox.release_due_retries(clock::now());
             }
             () = tokio::time::sleep_until(reminds_at.unwrap_or_else(clock::now)), if reminds_at.is_some() => {
                 watch.wait_for_listens().await;
-                pushes.retried.fetch_add(remind(watch, &mut outbox, &mut reminders), Relaxed);
+                pushes.retried.fetch_add(send_due_reminder(watch, &mut outbox, &mut reminders), Relaxed);
             }
         }
     }
 }
 
 /// Sends a reminder if one is due. Returns the number of reminders.
-fn remind(watch: &ConfigWatch, outbox: &mut Outbox<ConfigKey>, reminders: &mut Reminders<ConfigKey>) -> u64 {
+fn send_due_reminder(
+    watch: &ConfigWatch,
+    outbox: &mut Outbox<ConfigKey>,
+    reminders: &mut Reminders<ConfigKey>,
+) -> u64 {
     let now = clock::now();
     while let Some(key) = reminders.take(now) {
         if watch.is_refresh_pending(&key) {
-            outbox.mark(key, now);
+            outbox.mark_pending(key, now);
             reminders.throttle(now);
             return 1;
         }
@@ -601,11 +608,13 @@ fn remind(watch: &ConfigWatch, outbox: &mut Outbox<ConfigKey>, reminders: &mut R
 /// Waits until this node is at least as up to date as every version that the client has reported.
 async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch) {
     loop {
-        let Some(asked) = watch.inner().asked else { return };
+        let Some(asked) = watch.lock_state().asked else {
+            return;
+        };
         let deadline = clock::now() + READ_INDEX_TIMEOUT;
         match truth.caught_up(asked, deadline).await {
             // If another listen request has reported a newer version in the meantime, the loop continues.
-            Ok(()) if watch.inner().asked == Some(asked) => return,
+            Ok(()) if watch.lock_state().asked == Some(asked) => return,
             Ok(()) => {}
             Err(_not_now) => tokio::time::sleep(READ_INDEX_BACKOFF).await,
         }
@@ -622,11 +631,11 @@ async fn enqueue_changes(
 ) {
     match due.which {
         ItemSelection::Some(slots) => {
-            let mut inner = watch.inner();
+            let mut inner = watch.lock_state();
             for slot in slots {
                 if let Some(key) = inner.mark_notified(slot.0) {
                     reminders.cancel(&key);
-                    outbox.mark(key, due.since);
+                    outbox.mark_pending(key, due.since);
                 }
             }
         }
@@ -634,12 +643,12 @@ async fn enqueue_changes(
             let (mut from, mut end) = (0, 1);
             while from < end {
                 {
-                    let mut inner = watch.inner();
+                    let mut inner = watch.lock_state();
                     end = inner.watched.len();
                     for slot in from..end.min(from + KEYS_PER_YIELD) {
                         if let Some(key) = inner.mark_if_possibly_stale(truth, slot) {
                             reminders.cancel(&key);
-                            outbox.mark(key, due.since);
+                            outbox.mark_pending(key, due.since);
                         }
                     }
                 }

@@ -9,15 +9,15 @@ use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
 use super::error::{Result, isolate_failure};
-use super::follower::Follower;
-use super::keys::{name, path, service_path};
-use super::pool::Pool;
+use super::keys::{config_name_parts, config_path, service_path};
+use super::pool::RemoteClientPool;
 use super::remote_configs::is_synced;
 use super::report::NAMES_MAX;
-use super::services::endpoint_of;
+use super::services::instance_endpoint;
 use super::sync_state::FailureCategory;
+use super::worker::SyncWorker;
 use client::{Client, ConsumedConfig, Product};
-use domain::follow::{DifferenceTracker, Registered, difference};
+use domain::follow::{DifferenceTracker, Registered, describe_difference};
 use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;
 use engine::clock;
@@ -29,7 +29,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of rechecks after which a new leader knows which differences persist.
 const RECHECKS_UNTIL_STABLE: usize = 3;
 /// Maximum number of configs per check. The next check continues after them.
-const CONFIGS_MAX: usize = 2_000;
+const CONFIGS_PER_CHECK_MAX: usize = 2_000;
 /// Number of concurrent requests.
 const WORKERS: usize = 4;
 
@@ -44,7 +44,7 @@ impl fmt::Display for CheckTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             CheckTarget::Service(service) => write!(f, "service {}", service_path(service)),
-            CheckTarget::Config(key) => write!(f, "config {}", path(key)),
+            CheckTarget::Config(key) => write!(f, "config {}", config_path(key)),
         }
     }
 }
@@ -52,13 +52,13 @@ impl fmt::Display for CheckTarget {
 /// State that is carried over between checks.
 #[derive(Default)]
 struct CheckState {
-    pool: Pool,
+    pool: RemoteClientPool,
     differences: DifferenceTracker<CheckTarget>,
     /// The last config of the previous check.
     last: Option<ConfigKey>,
 }
 
-impl Follower {
+impl SyncWorker {
     /// Runs the periodic verification of the sync until the future is dropped.
     pub(super) async fn run_checks(&self) {
         let (mut check, mut next, mut rounds) = (CheckState::default(), clock::now(), 0);
@@ -69,15 +69,16 @@ impl Follower {
                 continue;
             }
             let is_whole = clock::now() >= next;
-            let began = clock::now();
-            if let Err(error) = self.check(&mut check, is_whole).await {
+            let started = clock::now();
+            if let Err(error) = self.run_check(&mut check, is_whole).await {
                 check.pool.handle_error(&error);
                 let failure = format!("consistency check failed: {error}");
-                self.memory().set_failures(FailureCategory::Check, vec![failure]);
+                self.lock_sync_state()
+                    .set_failures(FailureCategory::Check, vec![failure]);
                 continue;
             }
             if is_whole {
-                next = began + FULL_CHECK_INTERVAL;
+                next = started + FULL_CHECK_INTERVAL;
             }
             rounds += 1;
             if rounds >= RECHECKS_UNTIL_STABLE {
@@ -97,7 +98,7 @@ impl Follower {
         report.differences = lines;
     }
 
-    async fn check(&self, check: &mut CheckState, is_whole: bool) -> Result<()> {
+    async fn run_check(&self, check: &mut CheckState, is_whole: bool) -> Result<()> {
         let mut all: BTreeSet<CheckTarget> = check.differences.keys_to_recheck().cloned().collect();
         let client = check.pool.connect(&self.task).await?;
         if is_whole {
@@ -108,13 +109,13 @@ impl Follower {
                     .map(CheckTarget::Service),
             );
             all.extend(
-                self.next_configs(&mut check.last)
+                self.next_config_batch(&mut check.last)
                     .into_iter()
                     .map(CheckTarget::Config),
             );
         }
         let (all, product, mut asked) = (Vec::from_iter(all), check.pool.product, Vec::new());
-        for (client, part) in check.pool.distribute(&all, WORKERS) {
+        for (client, part) in check.pool.distribute_work(&all, WORKERS) {
             asked.push(self.check_batch(client, product, part));
         }
         let found = try_join_all(asked).await?.into_iter().flatten();
@@ -126,13 +127,14 @@ impl Follower {
             check.differences.record_check(about, found.unwrap_or_default());
         }
         if is_whole {
-            self.memory().set_failures(FailureCategory::Check, failures);
+            self.lock_sync_state()
+                .set_failures(FailureCategory::Check, failures);
         }
         Ok(())
     }
 
     async fn all_services(&self, client: &mut Client) -> Result<Vec<ServiceKey>> {
-        let namespaces = self.memory().namespaces.clone();
+        let namespaces = self.lock_sync_state().namespaces.clone();
         let mut all: Vec<ServiceKey> = self.list_local_services().into_keys().collect();
         all.retain(|service| namespaces.contains(&service.namespace_id()));
         for id in &namespaces {
@@ -147,21 +149,29 @@ impl Follower {
     }
 
     /// The next batch of configs, plus those that could not be copied.
-    fn next_configs(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
-        let (namespaces, mut keys) = (self.memory().namespaces.clone(), BTreeSet::new());
+    fn next_config_batch(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
+        let (namespaces, mut keys) = (self.lock_sync_state().namespaces.clone(), BTreeSet::new());
         for namespace in &namespaces {
             self.parts.configs.state.for_each_key(namespace, |key| {
                 let is_next = last.as_ref().is_none_or(|last| key > last);
-                if is_next && (keys.len() < CONFIGS_MAX || keys.last().is_some_and(|end| key < end)) {
+                if is_next && (keys.len() < CONFIGS_PER_CHECK_MAX || keys.last().is_some_and(|end| key < end))
+                {
                     keys.insert(key.clone());
-                    if keys.len() > CONFIGS_MAX {
+                    if keys.len() > CONFIGS_PER_CHECK_MAX {
                         keys.pop_last();
                     }
                 }
             });
         }
-        *last = keys.last().filter(|_| keys.len() == CONFIGS_MAX).cloned();
-        keys.extend(self.memory().failed_configs().take(CONFIGS_MAX));
+        *last = keys
+            .last()
+            .filter(|_| keys.len() == CONFIGS_PER_CHECK_MAX)
+            .cloned();
+        keys.extend(
+            self.lock_sync_state()
+                .failed_configs()
+                .take(CONFIGS_PER_CHECK_MAX),
+        );
         keys.into_iter().filter(is_synced).collect()
     }
 
@@ -191,7 +201,9 @@ impl Follower {
         let id = service.namespace_id();
         let key = (id.as_public_str(), service.group(), service.name());
         let theirs = client.consume_service(key, product).await?.into_iter();
-        let mut theirs: Vec<_> = theirs.map(|one| (endpoint_of(&one), self.read(one).0)).collect();
+        let mut theirs: Vec<_> = theirs
+            .map(|one| (instance_endpoint(&one), self.parse_remote_instance(one).0))
+            .collect();
         let ours = self
             .parts
             .registry
@@ -203,29 +215,36 @@ impl Follower {
             (endpoint, Registered { instance, healthy })
         });
         let mut ours: Vec<_> = ours.collect();
-        let here = self.sides_of([service]).remove(service).unwrap_or_default();
+        let here = self
+            .read_local_services([service])
+            .remove(service)
+            .unwrap_or_default();
         if self.task.is_read_only {
             // Each site has its own applications, and local operator overrides apply only locally.
             let is_copied = |at: &_| !here.clients.contains_key(at) && !here.overrides.contains_key(at);
             ours.retain(|(at, _)| is_copied(at));
             theirs.retain(|(at, _)| is_copied(at));
-            if difference(&theirs, &ours, |_| false).is_some() {
+            if describe_difference(&theirs, &ours, |_| false).is_some() {
                 // Instances that were themselves synced to the remote registry are not synced back, and pre-existing
                 // persistent instances stay local.
                 let listed = client.all_service_instances(key, product).await?;
-                theirs.retain(|(at, _)| !listed.iter().any(|one| one.is_copy && endpoint_of(one) == *at));
-                let is_there = |at: &_| listed.iter().any(|one| endpoint_of(one) == *at);
+                theirs.retain(|(at, _)| {
+                    !listed
+                        .iter()
+                        .any(|one| one.is_copy && instance_endpoint(one) == *at)
+                });
+                let is_there = |at: &_| listed.iter().any(|one| instance_endpoint(one) == *at);
                 ours.retain(|(at, _)| !here.persistent.contains_key(at) || is_there(at));
             }
         }
         let is_on_both_sides = |at: &_| here.clients.contains_key(at) && here.copies.contains_key(at);
-        let found = difference(&theirs, &ours, is_on_both_sides);
-        let cause = self.memory().failure_of_service(service);
+        let found = describe_difference(&theirs, &ours, is_on_both_sides);
+        let cause = self.lock_sync_state().failure_of_service(service);
         Ok(found.map(|why| cause.map_or_else(|| why.clone(), |cause| format!("{why}, because {cause}"))))
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
-        let theirs = client.consume_config(name(key)).await?;
+        let theirs = client.consume_config(config_name_parts(key)).await?;
         let ours = self.parts.configs.state.get(key).map(|entry| entry.md5);
         let why = match (theirs, ours) {
             (ConsumedConfig::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",

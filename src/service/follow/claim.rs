@@ -1,23 +1,23 @@
 //! Ensures that only one cluster syncs with a registry, and that the registry is still the same one. Two clusters would
 //! re-sync each other's synced data, so a marker config in the remote registry names the cluster that syncs.
 
-use super::error::{FollowError, Result};
-use super::follower::Follower;
-use super::keys::MARKER;
+use super::error::{Result, SyncError};
+use super::keys::MARKER_CONFIG;
 use super::report::RestoredSite;
+use super::worker::SyncWorker;
 use super::{SyncPhase, site};
 use crate::service::base::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
 /// The cluster that syncs with the registry, if any.
-pub(super) async fn follower(client: &mut Client) -> Result<Option<String>> {
-    let marker = client.config(MARKER).await?;
+pub(super) async fn claiming_cluster(client: &mut Client) -> Result<Option<String>> {
+    let marker = client.config(MARKER_CONFIG).await?;
     let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
     Ok(first.filter(|id| !id.is_empty()))
 }
 
 /// Writes the marker that claims the remote registry for the cluster `id`.
-pub(super) async fn claim(client: &mut Client, id: &str) -> Result<()> {
+pub(super) async fn claim_registry(client: &mut Client, id: &str) -> Result<()> {
     let content = format!(
         "{id}\nThe rnacos cluster with this id follows this registry. `rnacos follow finish` removes this config.\n"
     );
@@ -31,18 +31,18 @@ pub(super) async fn claim(client: &mut Client, id: &str) -> Result<()> {
         message: "",
         condition: Condition::Any,
     };
-    Ok(client.publish(MARKER, marker).await?)
+    Ok(client.publish(MARKER_CONFIG, marker).await?)
 }
 
 /// Releases the claim on the remote registry.
-pub(super) async fn release(client: &mut Client, id: &str) -> Result<()> {
-    if follower(client).await?.as_deref() == Some(id) {
-        client.delete_config(MARKER).await?;
+pub(super) async fn release_claim(client: &mut Client, id: &str) -> Result<()> {
+    if claiming_cluster(client).await?.as_deref() == Some(id) {
+        client.delete_config(MARKER_CONFIG).await?;
     }
     Ok(())
 }
 
-impl Follower {
+impl SyncWorker {
     /// Verifies that no other cluster syncs with the registry or, for another site, that it is still the cluster that
     /// was copied before.
     ///
@@ -50,13 +50,13 @@ impl Follower {
     /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
     pub(super) async fn verify_claim(&self, client: &mut Client) -> Result<()> {
         if self.task.is_read_only {
-            let id = site::check(client, &self.task, self.cluster()).await?;
+            let id = site::check_source_site(client, &self.task, self.cluster_id()).await?;
             return self.verify_site(id).await;
         }
-        match follower(client).await? {
-            Some(id) if id == self.cluster() => Ok(()),
+        match claiming_cluster(client).await? {
+            Some(id) if id == self.cluster_id() => Ok(()),
             // The marker config may have been deleted, so write it again.
-            None => claim(client, self.cluster()).await,
+            None => claim_registry(client, self.cluster_id()).await,
             Some(other) => {
                 let why = format!("cluster {other} has taken over the sync, so this cluster has paused it");
                 self.report().displaced_by = other;
@@ -97,8 +97,8 @@ impl Follower {
         tracing::warn!(url = %self.task.public_url(), "paused sync with the remote registry: {why}");
         self.parts
             .follow
-            .set_phase(SyncPhase::Paused, &Caller::follower())
+            .set_phase(SyncPhase::Paused, &Caller::registry_sync())
             .await?;
-        Err(FollowError::NeedsOperator(why))
+        Err(SyncError::NeedsOperator(why))
     }
 }

@@ -5,31 +5,31 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use super::error::{FollowError, Result};
-use super::follower::Follower;
-use super::keys::name;
+use super::error::{Result, SyncError};
+use super::keys::config_name_parts;
 use super::pending::{LocalChanges, PendingNames};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
 use super::relisting::RelistDelays;
 use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
 use super::report::PendingRemovals;
-use super::sync_loop::{PollResult, Scope, SyncContext, SyncedKind};
+use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::sync_state::Md5Pair;
-use super::watch::Watch;
+use super::watch::RemoteWatch;
+use super::worker::SyncWorker;
 use super::{Side, SyncKey, SyncRecord};
-use client::{Client, is_cipher};
+use client::{Client, is_cipher_data_id};
 use domain::follow::{BaseMd5s, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
 /// Maximum number of new configs that are searched for individually.
-const NEW_MAX: usize = 50;
+const NEW_CONFIG_LOOKUPS_MAX: usize = 50;
 
 /// A config to copy or remove, with the MD5s of both sides.
 pub(super) type ConfigSyncStep = (ConfigKey, SyncStep, Md5Pair);
 
 /// MD5s to store or delete, each with the MD5 of any content that was overwritten in a conflict.
-pub(super) type ConfigNotes = Vec<(ConfigKey, Option<(BaseMd5s, Option<Md5>)>)>;
+pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(BaseMd5s, Option<Md5>)>)>;
 
 impl SyncedKind for RemoteConfigs {
     type Key = ConfigKey;
@@ -46,15 +46,15 @@ impl SyncedKind for RemoteConfigs {
     }
 
     async fn list(tools: &mut SyncContext<ConfigKey>) -> Result<RemoteConfigs> {
-        let client = tools.pool.first()?;
-        let mut theirs = RemoteConfigs::of(&tools.namespaces);
+        let client = tools.pool.primary_client()?;
+        let mut theirs = RemoteConfigs::for_namespaces(&tools.namespaces);
         for namespace in &tools.namespaces {
             let id = namespace.as_public_str();
             // Count first, so that a config that is added during the listing changes a later count.
             let count = client.config_count(id).await?;
             for config in client.configs(id, "", "").await? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
-                let md5 = match is_cipher(key.data_id()) {
+                let md5 = match is_cipher_data_id(key.data_id()) {
                     // Nacos 2 lists contain only the decrypted content, whose MD5 differs from the stored one.
                     true => remote_md5(client, &key).await?.flatten(),
                     false => Md5::from_hex(config.md5()),
@@ -66,7 +66,7 @@ impl SyncedKind for RemoteConfigs {
         Ok(theirs)
     }
 
-    fn watch_all(&self, watch: &Watch<ConfigKey>) {
+    fn watch_all(&self, watch: &RemoteWatch<ConfigKey>) {
         watch.request_watches(self.configs().map(|(key, md5)| (key.clone(), Some(md5))));
     }
 
@@ -75,16 +75,16 @@ impl SyncedKind for RemoteConfigs {
     }
 
     fn differences(&mut self, newer: RemoteConfigs) -> Vec<ConfigKey> {
-        self.changed_in(&newer)
+        self.diff_with_listing(&newer)
     }
 
     async fn poll(&mut self, tools: &mut SyncContext<ConfigKey>) -> Result<PollResult<ConfigKey>> {
-        let (client, mut changed, mut wants_list) = (tools.pool.first()?, Vec::new(), false);
+        let (client, mut changed, mut wants_list) = (tools.pool.primary_client()?, Vec::new(), false);
         for namespace in &tools.namespaces {
             let total = client.config_count(namespace.as_public_str()).await?;
-            match self.count(namespace, total) {
-                CountComparison::New(count) if count <= NEW_MAX => {
-                    changed.extend(new_configs(client, namespace, self, total).await?);
+            match self.compare_count(namespace, total) {
+                CountComparison::New(count) if count <= NEW_CONFIG_LOOKUPS_MAX => {
+                    changed.extend(find_new_configs(client, namespace, self, total).await?);
                 }
                 CountComparison::New(_) | CountComparison::StillDifferent => wants_list = true,
                 CountComparison::Same | CountComparison::Different => {}
@@ -93,7 +93,7 @@ impl SyncedKind for RemoteConfigs {
         let is_removing = tools.follower.report().config_removals.waiting > 0;
         Ok(PollResult {
             changed,
-            due: tools.follower.memory().failed_configs().collect(),
+            due: tools.follower.lock_sync_state().failed_configs().collect(),
             wants_list,
             is_removing,
         })
@@ -101,7 +101,7 @@ impl SyncedKind for RemoteConfigs {
 
     async fn read(&mut self, tools: &mut SyncContext<ConfigKey>, names: &[ConfigKey]) -> Result<()> {
         let mut asked = Vec::new();
-        for (client, part) in tools.pool.distribute(names, WORKERS) {
+        for (client, part) in tools.pool.distribute_work(names, WORKERS) {
             asked.push(remote_md5s(client, part));
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
@@ -109,17 +109,21 @@ impl SyncedKind for RemoteConfigs {
         Ok(())
     }
 
-    async fn compare(&mut self, tools: &mut SyncContext<ConfigKey>, scope: Scope<ConfigKey>) -> Result<()> {
+    async fn compare(
+        &mut self,
+        tools: &mut SyncContext<ConfigKey>,
+        scope: ComparisonScope<ConfigKey>,
+    ) -> Result<()> {
         let follower = &tools.follower;
         let (notes, work) = follower.differences(self, scope);
         follower.record_synced_configs(notes).await?;
         let mut copied = Vec::new();
-        for (client, part) in tools.pool.distribute(&work, WORKERS) {
+        for (client, part) in tools.pool.distribute_work(&work, WORKERS) {
             copied.push(follower.copy_configs(client, part));
         }
         let now_there = try_join_all(copied).await?.into_iter().flatten();
         self.update(&tools.watch, now_there.map(|(key, md5)| (key, md5.map(Some))));
-        follower.count_equal();
+        follower.report_equal_config_count();
         Ok(())
     }
 }
@@ -128,7 +132,7 @@ impl RemoteConfigs {
     /// Records the remote state of configs that were read or written, and subscribes to their changes.
     fn update(
         &mut self,
-        watch: &Watch<ConfigKey>,
+        watch: &RemoteWatch<ConfigKey>,
         known: impl Iterator<Item = (ConfigKey, Option<Option<Md5>>)>,
     ) {
         for (key, found) in known {
@@ -143,7 +147,7 @@ impl RemoteConfigs {
 
 /// The remote MD5 of a config: `None` if it does not exist, `Some(None)` if the server returns no MD5.
 async fn remote_md5(client: &mut Client, key: &ConfigKey) -> Result<Option<Option<Md5>>> {
-    let config = client.config(name(key)).await?;
+    let config = client.config(config_name_parts(key)).await?;
     Ok(config.map(|config| Md5::from_hex(&config.md5)))
 }
 
@@ -155,10 +159,10 @@ async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Opti
     Ok(read)
 }
 
-impl Follower {
+impl SyncWorker {
     /// Reports how many configs are equal.
-    pub(super) fn count_equal(&self) {
-        let equal = self.memory().equal_configs();
+    pub(super) fn report_equal_config_count(&self) {
+        let equal = self.lock_sync_state().equal_config_count();
         self.report().configs = equal;
     }
 
@@ -173,7 +177,7 @@ impl Follower {
                 }
             });
         }
-        let memory = self.memory();
+        let memory = self.lock_sync_state();
         let known = memory.configs.keys();
         let gone = known.filter(|key| theirs.md5(key).is_none() && state.get(key).is_none());
         keys.extend(gone.cloned());
@@ -184,47 +188,47 @@ impl Follower {
     fn differences(
         &self,
         theirs: &RemoteConfigs,
-        scope: Scope<ConfigKey>,
-    ) -> (ConfigNotes, Vec<ConfigSyncStep>) {
+        scope: ComparisonScope<ConfigKey>,
+    ) -> (ConfigSyncRecordChanges, Vec<ConfigSyncStep>) {
         let state = &self.parts.configs.state;
         let pair = |key: &ConfigKey| (theirs.md5(key), state.get(key).map(|entry| entry.md5));
         let (confirmed, mut keys) = match scope {
-            Scope::Listed(confirmed) => (Some(confirmed), self.all_configs(theirs)),
-            Scope::All => (None, self.all_configs(theirs)),
-            Scope::Changed(mut changed) => {
-                changed.extend(self.memory().pending_config_removals());
+            ComparisonScope::Listed(confirmed) => (Some(confirmed), self.all_configs(theirs)),
+            ComparisonScope::All => (None, self.all_configs(theirs)),
+            ComparisonScope::Changed(mut changed) => {
+                changed.extend(self.lock_sync_state().pending_config_removals());
                 (None, changed.into_iter().collect())
             }
         };
-        keys.retain(|key| theirs.covers(key) && is_synced(key));
-        let mut memory = self.memory();
+        keys.retain(|key| theirs.is_in_synced_namespace(key) && is_synced(key));
+        let mut memory = self.lock_sync_state();
         let memory = &mut *memory;
         let (mut notes, mut work) = (Vec::new(), Vec::new());
         let (mut gone_here, mut gone_there) = (Vec::new(), Vec::new());
         for key in keys {
             let pair = pair(&key);
             let known = memory.configs.get(&key).copied();
-            match self.task.step(pair.0, pair.1, known) {
-                SyncStep::Nothing => memory.config_done(&key),
+            match self.task.next_sync_step(pair.0, pair.1, known) {
+                SyncStep::Nothing => memory.record_config_synced(&key),
                 SyncStep::Agree(agreed) => {
-                    memory.config_done(&key);
+                    memory.record_config_synced(&key);
                     notes.push((key, Some((agreed, None))));
                 }
                 SyncStep::Forget => notes.push((key, None)),
-                SyncStep::OnlyHere => memory.config_failed(
+                SyncStep::OnlyHere => memory.record_config_failure(
                     key,
                     pair,
-                    &FollowError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()),
+                    &SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()),
                 ),
                 SyncStep::RemoveFrom(Side::Theirs) => gone_here.push((key, RemovalEffect::LeavesOthers)),
                 SyncStep::RemoveFrom(Side::Ours) => gone_there.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::CopyTo(_) | SyncStep::Settle(_) if memory.has_just_failed(&key, pair) => {}
+                SyncStep::CopyTo(_) | SyncStep::Settle(_) if memory.is_in_retry_backoff(&key, pair) => {}
                 step @ (SyncStep::CopyTo(_) | SyncStep::Settle(_)) => work.push((key, step, pair)),
             }
         }
         let failed: Vec<ConfigKey> = memory.failed_configs().collect();
         for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
-            memory.config_done(gone);
+            memory.record_config_synced(gone);
         }
         // Count the configs that have just become equal, because their sync records are stored only later.
         let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
@@ -234,8 +238,8 @@ impl Follower {
         for (side, gone) in [(Side::Theirs, gone_here), (Side::Ours, gone_there)] {
             let judged = memory
                 .config_removals
-                .of(side)
-                .decide(now_ms, gone, kept, confirmed);
+                .side_mut(side)
+                .decide_removals(now_ms, gone, kept, confirmed);
             removing.add(&judged);
             let remove = judged.remove.into_iter();
             work.extend(remove.map(|key| {
@@ -248,13 +252,13 @@ impl Follower {
     }
 
     /// Records which configs are in sync, first in the log and then in memory.
-    pub(super) async fn record_synced_configs(&self, notes: ConfigNotes) -> Result<()> {
+    pub(super) async fn record_synced_configs(&self, notes: ConfigSyncRecordChanges) -> Result<()> {
         let stored = notes.iter().map(|(key, note)| {
             let note = note.map(|(agreed, lost)| SyncRecord::for_current_task(agreed, lost));
             (SyncKey::Config(key.clone()), note)
         });
-        self.parts.follow.update_notes(stored.collect()).await?;
-        let mut memory = self.memory();
+        self.parts.follow.update_sync_records(stored.collect()).await?;
+        let mut memory = self.lock_sync_state();
         for (key, note) in notes {
             match note {
                 Some((agreed, _)) => memory.configs.insert(key, agreed),
@@ -267,7 +271,7 @@ impl Follower {
 
 /// Finds configs that were added to the remote registry since its list was read. If they cannot be found, the next full
 /// listing finds them.
-async fn new_configs(
+async fn find_new_configs(
     client: &mut Client,
     namespace: &NamespaceId,
     theirs: &RemoteConfigs,
@@ -275,13 +279,16 @@ async fn new_configs(
 ) -> Result<Vec<ConfigKey>> {
     let known = theirs.names(namespace);
     let mut search = NewNameSearch::new(&known, usize::try_from(total).unwrap_or_default());
-    while let Some(position) = search.position() {
-        let Some(row) = client.config_at(namespace.as_public_str(), position).await? else {
+    while let Some(position) = search.next_row_position() {
+        let Some(row) = client
+            .config_at_position(namespace.as_public_str(), position)
+            .await?
+        else {
             return Ok(Vec::new());
         };
-        if !search.read(ConfigKey::new(namespace, &row.group, &row.data_id)) {
+        if !search.process_row(ConfigKey::new(namespace, &row.group, &row.data_id)) {
             return Ok(Vec::new());
         }
     }
-    Ok(search.found())
+    Ok(search.into_new_names())
 }

@@ -3,25 +3,26 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::configs::{ConfigNotes, ConfigSyncStep};
+use super::configs::{ConfigSyncRecordChanges, ConfigSyncStep};
 use super::error::{Result, isolate_failure};
-use super::follower::Follower;
-use super::keys::name;
+use super::keys::config_name_parts;
 use super::progress::SyncLoopKind;
 use super::sync_state::Md5Pair;
+use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
-use crate::service::config::{Name, NewConfig, NewGray};
+use crate::service::config::{NewConfig, NewGray, RawConfigName};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::VersionSelector;
 use domain::follow::Side;
 use domain::follow::{
-    BaseMd5s, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, MAPPING_GROUP, SyncStep, is_conflict, merged,
+    BaseMd5s, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, MAPPING_GROUP, SyncStep, is_conflict,
+    merge_application_lists,
 };
 use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
 
 /// Number of copied configs that are recorded with one command.
-const NOTE_BATCH_SIZE: usize = 64;
+const SYNC_RECORD_BATCH_SIZE: usize = 64;
 /// Name of the gray version that is used to add content to the history without publishing it.
 const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
 
@@ -35,7 +36,7 @@ enum CopyOutcome {
     Gone,
 }
 
-impl Follower {
+impl SyncWorker {
     /// Executes the steps and records the results. Returns the resulting remote state.
     pub(super) async fn copy_configs(
         &self,
@@ -43,8 +44,8 @@ impl Follower {
         work: &[ConfigSyncStep],
     ) -> Result<Vec<(ConfigKey, Option<Md5>)>> {
         let mut now_there = Vec::new();
-        for part in work.chunks(NOTE_BATCH_SIZE) {
-            let mut notes: ConfigNotes = Vec::new();
+        for part in work.chunks(SYNC_RECORD_BATCH_SIZE) {
+            let mut notes: ConfigSyncRecordChanges = Vec::new();
             for (key, step, pair) in part {
                 let done = isolate_failure(self.copy_config(client, key, *step, *pair).await)?;
                 self.record_progress(SyncLoopKind::Configs);
@@ -53,16 +54,17 @@ impl Follower {
                     Ok(CopyOutcome::Equal(agreed, lost)) => notes.push((key.clone(), Some((agreed, lost)))),
                     Ok(CopyOutcome::Gone) => notes.push((key.clone(), None)),
                     Err(error) => {
-                        self.memory().config_failed(key.clone(), *pair, &error);
+                        self.lock_sync_state()
+                            .record_config_failure(key.clone(), *pair, &error);
                         continue;
                     }
                 }
-                self.memory().config_done(key);
+                self.lock_sync_state().record_config_synced(key);
             }
             let there = notes.iter();
             now_there.extend(there.map(|(key, note)| (key.clone(), note.map(|(agreed, _)| agreed.theirs))));
             self.record_synced_configs(notes).await?;
-            self.count_equal();
+            self.report_equal_config_count();
         }
         Ok(now_there)
     }
@@ -79,11 +81,11 @@ impl Follower {
             && let (Some(_), Some(_)) = pair
             && !matches!(step, SyncStep::RemoveFrom(_))
         {
-            return self.merge(client, key, pair).await;
+            return self.merge_application_lists(client, key, pair).await;
         }
         if let (SyncStep::Settle(_), Some(ours)) = (step, pair.1)
-            && client::is_cipher(key.data_id())
-            && let Some(there) = client.config(name(key)).await?
+            && client::is_cipher_data_id(key.data_id())
+            && let Some(there) = client.config(config_name_parts(key)).await?
             && there.has_md5(&ours.to_string())
         {
             // One side has the content encrypted, and the other has the same content in plain text.
@@ -91,7 +93,7 @@ impl Follower {
             return Ok(CopyOutcome::Equal(BaseMd5s { theirs, ours }, None));
         }
         // If a change wins over a deletion, the deleted content represents the conflict.
-        let base = self.memory().configs.get(key).copied();
+        let base = self.lock_sync_state().configs.get(key).copied();
         let deleted = base
             .filter(|_| is_conflict(step, pair.0, pair.1, base))
             .map(|base| base.ours);
@@ -101,7 +103,7 @@ impl Follower {
             // The remote content replaces the local one, which remains in the history.
             SyncStep::Settle(Side::Theirs) => self.copy_to_local(client, key, pair, pair.1).await,
             SyncStep::Settle(Side::Ours) => {
-                self.save_overwritten(client, key).await?;
+                self.save_overwritten_content(client, key).await?;
                 self.copy_to_remote(client, key, pair, pair.0).await
             }
             SyncStep::RemoveFrom(Side::Ours) => {
@@ -110,11 +112,11 @@ impl Follower {
                     return Ok(CopyOutcome::Later);
                 }
                 // A paginated list can miss a config while others are being deleted.
-                let there = client.config(name(key)).await?;
+                let there = client.config(config_name_parts(key)).await?;
                 if there.is_some() {
                     return Ok(CopyOutcome::Later);
                 }
-                let caller = Caller::follower();
+                let caller = Caller::registry_sync();
                 let removed = self
                     .parts
                     .configs
@@ -123,11 +125,11 @@ impl Follower {
                 Ok(CopyOutcome::Gone)
             }
             SyncStep::RemoveFrom(Side::Theirs) => {
-                let there = client.config(name(key)).await?;
+                let there = client.config(config_name_parts(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
                     return Ok(CopyOutcome::Later);
                 }
-                client.delete_config(name(key)).await?;
+                client.delete_config(config_name_parts(key)).await?;
                 Ok(CopyOutcome::Gone)
             }
             SyncStep::Nothing | SyncStep::Agree(_) | SyncStep::Forget | SyncStep::OnlyHere => {
@@ -166,13 +168,13 @@ impl Follower {
         key: &ConfigKey,
         ours: Option<Md5>,
     ) -> Result<Option<Config>> {
-        let Some(there) = client.config(name(key)).await? else {
+        let Some(there) = client.config(config_name_parts(key)).await? else {
             return Ok(None);
         };
         if self.task.decrypts || ours == Some(Md5::of(there.content.as_bytes())) {
             return Ok(Some(there));
         }
-        Ok(Some(client.encrypted(name(key), there).await?))
+        Ok(Some(client.with_ciphertext(config_name_parts(key), there).await?))
     }
 
     /// Publishes a config locally if it is unchanged since the comparison. Returns whether it was published.
@@ -183,19 +185,19 @@ impl Follower {
         attributes: &Attributes,
         before: Option<Md5>,
     ) -> Result<bool> {
-        let attributes = attributes.stored(key.data_id());
+        let attributes = attributes.to_stored_attributes(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
         let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
         let message = format!("{COPIED_REASON_PREFIX}{}", self.task.public_url());
         let new = NewConfig {
             cas_md5: Some(&expected),
             message: Some(&message),
-            ..NewConfig::copy(Name::of(key), Cow::Owned(content), &attributes)
+            ..NewConfig::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
         };
         let configs = &self.parts.configs;
-        let publication = configs.prepare(new, &Caller::follower())?;
+        let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
         match configs
-            .publish(publication.into_copy(), &Caller::follower())
+            .publish(publication.mark_as_imported(), &Caller::registry_sync())
             .await
         {
             Ok(_) => Ok(true),
@@ -212,7 +214,7 @@ impl Follower {
         lost: Option<Md5>,
     ) -> Result<CopyOutcome> {
         let (state, wanted) = (Arc::clone(&self.parts.configs.state), key.clone());
-        let here = tokio::task::spawn_blocking(move || state.detail(&wanted)).await;
+        let here = tokio::task::spawn_blocking(move || state.config_with_author(&wanted)).await;
         let here = here??;
         let Some(here) = here else {
             return Ok(CopyOutcome::Later);
@@ -234,14 +236,19 @@ impl Follower {
     }
 
     /// Merges the application lists of an interface.
-    async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Md5Pair) -> Result<CopyOutcome> {
-        let there = client.config(name(key)).await?;
+    async fn merge_application_lists(
+        &self,
+        client: &mut Client,
+        key: &ConfigKey,
+        pair: Md5Pair,
+    ) -> Result<CopyOutcome> {
+        let there = client.config(config_name_parts(key)).await?;
         let here = self.parts.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
             return Ok(CopyOutcome::Later);
         };
         let ours = String::from_utf8_lossy(&here.content);
-        let both = merged(&there.content, &ours);
+        let both = merge_application_lists(&there.content, &ours);
         if ours != both
             && !self
                 .publish_local(key, both.clone(), &there.attributes, pair.1)
@@ -266,11 +273,11 @@ impl Follower {
 
     /// Saves the remote content in the local history, by publishing it as a gray version that matches no client and
     /// removing it again.
-    async fn save_overwritten(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
+    async fn save_overwritten_content(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
         let Some(there) = self.read_config(client, key, None).await? else {
             return Ok(());
         };
-        let attributes = there.attributes.stored(key.data_id());
+        let attributes = there.attributes.to_stored_attributes(key.data_id());
         let message = format!("{CONFLICT_REASON_PREFIX}{}", self.task.public_url());
         let new = NewConfig {
             message: Some(&message),
@@ -281,18 +288,24 @@ impl Follower {
                 expression: "nobody",
                 priority: 0,
             }),
-            ..NewConfig::copy(Name::of(key), Cow::Owned(there.content), &attributes)
+            ..NewConfig::with_attributes(
+                RawConfigName::from_key(key),
+                Cow::Owned(there.content),
+                &attributes,
+            )
         };
         let configs = &self.parts.configs;
-        let publication = configs.prepare(new, &Caller::follower())?;
+        let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
         configs
-            .publish(publication.into_copy(), &Caller::follower())
+            .publish(publication.mark_as_imported(), &Caller::registry_sync())
             .await?;
         let variant = VersionSelector::Gray {
             name: OVERWRITTEN_GRAY_NAME.into(),
             rule: domain::config::GrayRule::beta("nobody"),
         };
-        let removed = configs.remove(key.clone(), variant, &Caller::follower()).await;
+        let removed = configs
+            .remove(key.clone(), variant, &Caller::registry_sync())
+            .await;
         Ok(removed?)
     }
 }
@@ -312,7 +325,7 @@ async fn publish_remote(
         message: "",
         condition: expected.as_deref().map_or(Condition::Absent, Condition::Md5),
     };
-    match client.publish(name(key), new).await {
+    match client.publish(config_name_parts(key), new).await {
         Ok(()) => Ok(true),
         Err(ClientError::Conflict(_)) => Ok(false),
         Err(error) => Err(error.into()),

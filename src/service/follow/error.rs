@@ -8,7 +8,7 @@ use engine::error::Error;
 
 /// An error of the sync.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum FollowError {
+pub(super) enum SyncError {
     /// The remote registry does not respond. Another of its nodes may respond, or this one later.
     #[error("{0}")]
     Silent(String),
@@ -20,14 +20,14 @@ pub(super) enum FollowError {
     NeedsOperator(String),
 }
 
-pub(super) type Result<T> = std::result::Result<T, FollowError>;
+pub(super) type Result<T> = std::result::Result<T, SyncError>;
 
-impl FollowError {
+impl SyncError {
     /// The backoff before the next attempt. Servers rate-limit failed logins.
     pub(super) fn backoff(&self) -> Duration {
         match self {
-            FollowError::Silent(_) | FollowError::TryAgain(_) => Duration::from_millis(500),
-            FollowError::NeedsOperator(_) => Duration::from_secs(3),
+            SyncError::Silent(_) | SyncError::TryAgain(_) => Duration::from_millis(500),
+            SyncError::NeedsOperator(_) => Duration::from_secs(3),
         }
     }
 }
@@ -36,47 +36,47 @@ impl FollowError {
 /// error, because the other items would fail as well.
 pub(super) fn isolate_failure<T>(done: Result<T>) -> Result<Result<T>> {
     match done {
-        Err(silent @ FollowError::Silent(_)) => Err(silent),
+        Err(silent @ SyncError::Silent(_)) => Err(silent),
         done => Ok(done),
     }
 }
 
-impl From<ClientError> for FollowError {
-    fn from(error: ClientError) -> FollowError {
+impl From<ClientError> for SyncError {
+    fn from(error: ClientError) -> SyncError {
         match error {
-            ClientError::Unreachable(why) => FollowError::Silent(why),
-            ClientError::NotAllowed(why) => FollowError::NeedsOperator(why),
+            ClientError::Unreachable(why) => SyncError::Silent(why),
+            ClientError::NotAllowed(why) => SyncError::NeedsOperator(why),
             ClientError::NotFound(why) | ClientError::Conflict(why) | ClientError::Refused(why) => {
-                FollowError::TryAgain(why)
+                SyncError::TryAgain(why)
             }
         }
     }
 }
 
-impl From<Error> for FollowError {
-    fn from(error: Error) -> FollowError {
-        match error.retryable() || matches!(error, Error::Indeterminate(_) | Error::NotFound(_)) {
-            true => FollowError::TryAgain(error.to_string()),
-            false => FollowError::NeedsOperator(error.to_string()),
+impl From<Error> for SyncError {
+    fn from(error: Error) -> SyncError {
+        match error.is_retryable() || matches!(error, Error::Indeterminate(_) | Error::NotFound(_)) {
+            true => SyncError::TryAgain(error.to_string()),
+            false => SyncError::NeedsOperator(error.to_string()),
         }
     }
 }
 
-impl From<ReadError> for FollowError {
-    fn from(error: ReadError) -> FollowError {
-        FollowError::TryAgain(error.to_string())
+impl From<ReadError> for SyncError {
+    fn from(error: ReadError) -> SyncError {
+        SyncError::TryAgain(error.to_string())
     }
 }
 
-impl From<tokio::task::JoinError> for FollowError {
-    fn from(error: tokio::task::JoinError) -> FollowError {
-        FollowError::TryAgain(error.to_string())
+impl From<tokio::task::JoinError> for SyncError {
+    fn from(error: tokio::task::JoinError) -> SyncError {
+        SyncError::TryAgain(error.to_string())
     }
 }
 
-impl From<FollowError> for Error {
+impl From<SyncError> for Error {
     /// Converts the error for the operator who made the request.
-    fn from(error: FollowError) -> Error {
+    fn from(error: SyncError) -> Error {
         Error::Invalid(format!("remote registry: {error}"))
     }
 }

@@ -8,20 +8,20 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::error::Result;
-use super::follower::Follower;
 use super::instances::RemoteServices;
 use super::keys::service_path;
-use super::pool::Pool;
+use super::pool::RemoteClientPool;
 use super::preview::list_namespaces;
 use super::progress::SyncLoopKind;
 use super::remote_configs::RemoteConfigs;
-use super::services::{endpoint_of, has_mark};
+use super::services::{has_sync_marker, instance_endpoint};
 use super::sync_loop::{SyncContext, SyncedKind as _};
 use super::watch::SYNC_MARKER_SERVICE;
-use super::{Follow, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
+use super::worker::SyncWorker;
+use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
 use crate::service::base::caller::Caller;
 use client::{Client, FullInstance};
-use domain::follow::{BaseMd5s, Comparison, FollowRejection, WriteTarget, instance_md5};
+use domain::follow::{BaseMd5s, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
@@ -32,7 +32,7 @@ const QUERY_CONCURRENCY: usize = 16;
 /// Time after which a write is visible in the lists of Nacos.
 const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 /// The reason why a paused sync cannot be finished. The word before the colon is a released JSON value.
-const PAUSED: &str = "copying: paused, so the two registries may differ; resume it first";
+const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
 
 /// An application that still uses the remote registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -47,14 +47,14 @@ pub struct RemainingClient {
     pub who: String,
 }
 
-impl Follow {
+impl RegistrySync {
     /// Lists all clients that still use the remote registry.
     ///
     /// # Errors
     /// There is no task, or the remote registry does not respond.
     pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
-        let Some((task, _)) = self.task()? else {
-            return Err(Error::NotFound(FollowRejection::Nothing.to_string()));
+        let Some((task, _)) = self.task_and_report()? else {
+            return Err(Error::NotFound(SyncEditRejection::Nothing.to_string()));
         };
         // Another site keeps running whether or not it is synced.
         if task.is_read_only {
@@ -66,21 +66,21 @@ impl Follow {
     /// Lists the blockers for finishing the sync: the remaining clients, and the problems that the sync has found.
     ///
     /// # Errors
-    /// As [`Follow::remaining_clients`].
+    /// As [`RegistrySync::remaining_clients`].
     pub async fn finish_blockers(&self) -> engine::error::Result<Vec<RemainingClient>> {
         let mut found = self.remaining_clients().await?;
-        let Some((task, report)) = self.task()? else {
+        let Some((task, report)) = self.task_and_report()? else {
             return Ok(found);
         };
         // If the other site is unreachable, it can no longer be brought in sync.
-        if task.is_read_only && Pool::default().connect(&task).await.is_err() {
+        if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
         let standstill = (seconds > 0).then(|| format!("copying: stalled for {seconds} s"));
         // During a live migration, anything that was not copied differs, even if no check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
-        let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED.to_owned());
+        let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
         let is_new = |line: &&String| {
             let what = line.split_inclusive(": ").next().unwrap_or_default();
             let is_named = report.differences.iter().any(|named| named.starts_with(what));
@@ -105,7 +105,7 @@ impl Follow {
     }
 
     /// Returns all sync records in the replicated state.
-    async fn stored_notes(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
+    async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
         let state = Arc::clone(&self.state);
         let noted = tokio::task::spawn_blocking(move || {
             let mut noted = BTreeMap::new();
@@ -118,10 +118,10 @@ impl Follow {
 
 /// All clients that are registered in the remote registry, subscribe to one of its services, or are otherwise connected
 /// to it.
-async fn remote_clients(follow: &Follow, task: &SyncTask) -> Result<Vec<RemainingClient>> {
-    let (mut pool, noted) = (Pool::default(), follow.stored_notes().await?);
+async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<RemainingClient>> {
+    let (mut pool, noted) = (RemoteClientPool::default(), follow.stored_sync_records().await?);
     pool.connect(task).await?;
-    let (product, client) = (pool.product, pool.first()?);
+    let (product, client) = (pool.product, pool.primary_client()?);
     let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
     if namespaces.is_empty() {
         let created = client.namespaces().await?;
@@ -135,21 +135,21 @@ async fn remote_clients(follow: &Follow, task: &SyncTask) -> Result<Vec<Remainin
         instances.retain(|one| {
             let service = ServiceKey::new(&id, &one.group, &one.service);
             services.insert(service.clone());
-            let is_noted = noted.contains_key(&SyncKey::Copy(service, endpoint_of(one)));
-            !(one.is_copy || (is_noted && has_mark(one, follow.node.cluster_id())))
+            let is_noted = noted.contains_key(&SyncKey::Copy(service, instance_endpoint(one)));
+            !(one.is_copy || (is_noted && has_sync_marker(one, follow.node.cluster_id())))
         });
-        add_registered(client, &id, &instances, &mut users).await?;
+        add_registered_clients(client, &id, &instances, &mut users).await?;
     }
     let services = Vec::from_iter(services);
     // r-nacos does not report which subscribers are sync connections, but each of those also subscribes to this name.
-    let followers = client.subscribers_of(SYNC_MARKER_SERVICE).await?;
+    let followers = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
     let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
     let found = services
         .chunks(share)
         .map(|part| subscribers(client.clone(), part));
     let found = try_join_all(found).await?.into_iter().flatten();
     users.extend(found.filter(|user| !followers.contains(&user.who)));
-    add_connected(client, &mut users).await?;
+    add_connected_clients(client, &mut users).await?;
     Ok(users.into_iter().collect())
 }
 
@@ -158,7 +158,7 @@ async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<
     for service in services {
         let id = service.namespace_id();
         let key = (id.as_public_str(), service.group(), service.name());
-        let found = client.subscribers_of(key).await?;
+        let found = client.service_subscribers(key).await?;
         users.extend(found.into_iter().map(|who| RemainingClient {
             service: service_path(service),
             kind: "subscriber",
@@ -169,7 +169,7 @@ async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<
 }
 
 /// Adds the applications that are registered in a namespace.
-async fn add_registered(
+async fn add_registered_clients(
     client: &mut Client,
     id: &NamespaceId,
     instances: &[FullInstance],
@@ -191,7 +191,7 @@ async fn add_registered(
             users.insert(RemainingClient {
                 service: service_path(&service),
                 kind: "instance",
-                who: address::join(&one.ip, one.port),
+                who: address::join_host_port(&one.ip, one.port),
             });
         }
         kinds.insert(service, is_ephemeral);
@@ -200,12 +200,12 @@ async fn add_registered(
 }
 
 /// Adds the connected applications about which nothing else is known. They probably only read configs.
-async fn add_connected(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
+async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
     let is_of = |user: &RemainingClient, ip: &str| {
         let rest = user.who.strip_prefix(ip);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
     };
-    for one in client.connected().await? {
+    for one in client.connected_applications().await? {
         if !users.iter().any(|user| is_of(user, &one.ip)) {
             let parts = [one.ip, one.application, one.sdk];
             let parts = parts.iter().filter(|part| !part.is_empty() && *part != "unknown");
@@ -219,17 +219,17 @@ async fn add_connected(client: &mut Client, users: &mut BTreeSet<RemainingClient
     Ok(())
 }
 
-impl Follower {
+impl SyncWorker {
     /// Removes the synced instances on both sides and deletes the task. Retries until it succeeds.
-    pub(super) async fn end(self: &Arc<Self>) {
-        while let Err(error) = self.try_to_end().await {
+    pub(super) async fn finish_sync(self: &Arc<Self>) {
+        while let Err(error) = self.try_finish_sync().await {
             self.record_failure(SyncLoopKind::Ending, &error);
             sleep(error.backoff()).await;
         }
         tracing::info!(url = %self.task.public_url(), "finished sync with the remote registry");
     }
 
-    async fn try_to_end(self: &Arc<Self>) -> Result<()> {
+    async fn try_finish_sync(self: &Arc<Self>) -> Result<()> {
         if !self.task.is_read_only
             && let Err(error) = self.remove_remote_copies().await
         {
@@ -238,19 +238,24 @@ impl Follower {
             }
             tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
         }
-        self.remove_copies(&self.list_local_services()).await?;
+        self.remove_synced_instances(&self.list_local_services()).await?;
         let follow = &self.parts.follow;
-        let mut notes = follow.stored_notes().await?;
+        let mut notes = follow.stored_sync_records().await?;
         notes.retain(|about, note| self.task.uses_record(about, *note));
-        if follow.stores_base() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
-            Box::pin(self.add_notes_for_synced(&mut notes)).await?;
+        if follow.supports_sync_base() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
+            Box::pin(self.add_missing_sync_records(&mut notes)).await?;
         }
-        follow.store_notes(self.final_notes(notes)).await?;
-        Ok(follow.edit(SyncEdit::End, &Caller::follower()).await?)
+        follow.store_sync_records(self.final_sync_records(notes)).await?;
+        Ok(follow
+            .apply_sync_edit(SyncEdit::End, &Caller::registry_sync())
+            .await?)
     }
 
     /// Adds a sync record for every item that is now in sync. The most recently copied items may not have one yet.
-    async fn add_notes_for_synced(self: &Arc<Self>, notes: &mut BTreeMap<SyncKey, SyncRecord>) -> Result<()> {
+    async fn add_missing_sync_records(
+        self: &Arc<Self>,
+        notes: &mut BTreeMap<SyncKey, SyncRecord>,
+    ) -> Result<()> {
         sleep(LIST_VISIBILITY_DELAY).await;
         let mut tools = SyncContext::new(Arc::clone(self));
         list_namespaces(&self.parts, &self.task, &mut tools).await?;
@@ -264,12 +269,12 @@ impl Follower {
             {
                 notes.insert(
                     SyncKey::Config(key.clone()),
-                    SyncRecord::for_current_task(BaseMd5s::on(md5), None),
+                    SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5), None),
                 );
             }
         }
         let theirs = RemoteServices::list(&mut tools.for_other_kind()).await?.services;
-        for (service, here) in self.sides_of(theirs.keys()) {
+        for (service, here) in self.read_local_services(theirs.keys()) {
             let there = theirs
                 .get(&service)
                 .into_iter()
@@ -280,7 +285,8 @@ impl Follower {
                     .get(at)
                     .is_some_and(|ours| here.with_overrides(at, &ours.instance) == *it)
                 {
-                    let agreed = BaseMd5s::on(instance_md5(it.weight, it.enabled, it.metadata.iter()));
+                    let agreed =
+                        BaseMd5s::with_same_md5(instance_md5(it.weight, it.enabled, it.metadata.iter()));
                     notes.insert(
                         SyncKey::Persistent(service.clone(), at.clone()),
                         SyncRecord::for_current_task(agreed, None),
@@ -294,52 +300,63 @@ impl Follower {
     /// Converts the sync records of the task into the sync base for a later export or task. Records of read-only
     /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything that is
     /// newer locally.
-    fn final_notes(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        if self.task.is_read_only || !self.parts.follow.stores_base() {
+    fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
+        if self.task.is_read_only || !self.parts.follow.supports_sync_base() {
             return notes.into_keys().map(|about| (about, None)).collect();
         }
         let shared = self.report().kept.namespaces.clone();
-        let namespaces = shared
-            .iter()
-            .map(|id| (SyncKey::Namespace(NamespaceId::new(id)), Some(BaseMd5s::EXISTS)));
+        let namespaces = shared.iter().map(|id| {
+            (
+                SyncKey::Namespace(NamespaceId::new(id)),
+                Some(BaseMd5s::NAMESPACE_EXISTS),
+            )
+        });
         let others = notes.into_iter().map(|(about, note)| match about {
             SyncKey::Copy(..) => (about, None),
             _ => (about, note.base_md5s()),
         });
         let registry = self.task.registry_id();
         let base = |(about, agreed): (_, Option<BaseMd5s>)| {
-            (about, agreed.map(|agreed| SyncRecord::base(agreed, registry)))
+            (
+                about,
+                agreed.map(|agreed| SyncRecord::from_sync_base(agreed, registry)),
+            )
         };
         others.chain(namespaces).map(base).collect()
     }
 
     /// Removes the instances that were synced to the remote registry, as if their applications had stopped.
     async fn remove_remote_copies(&self) -> Result<()> {
-        let mut pool = Pool::default();
+        let mut pool = RemoteClientPool::default();
         pool.connect(&self.task).await?;
         let services: BTreeSet<ServiceKey> = self
-            .memory()
-            .remote_copies()
+            .lock_sync_state()
+            .instances_synced_to_remote()
             .map(|(service, _)| service)
             .collect();
         let (services, product) = (Vec::from_iter(services), pool.product);
         let listed = self
-            .read_remote_services(pool.first()?, product, &services)
+            .read_remote_services(pool.primary_client()?, product, &services)
             .await?;
         let mut plans = Vec::new();
         for (service, there) in services.into_iter().zip(listed) {
-            let mut known = self.memory().services.get(&service).cloned().unwrap_or_default();
-            let mut plan = known.compare(Comparison {
+            let mut known = self
+                .lock_sync_state()
+                .services
+                .get(&service)
+                .cloned()
+                .unwrap_or_default();
+            let mut plan = known.compare(ServiceSyncSnapshot {
                 now_ms: self.now_ms(),
                 there: &there.unwrap_or_default(),
                 here: &LocalInstances::default(),
-                rules: self.rules(product),
+                rules: self.sync_rules(product),
             });
             plan.writes.retain(|write| write.target == WriteTarget::Copy);
             plan.removed.clear();
             plans.push((service, plan));
         }
         self.apply_remote_changes(&mut pool, plans).await?;
-        claim::release(pool.first()?, self.cluster()).await
+        claim::release_claim(pool.primary_client()?, self.cluster_id()).await
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use super::error::Result;
-use super::follower::Follower;
-use super::keys::{name, path};
+use super::keys::{config_name_parts, config_path};
 use super::sync_state::FailureCategory;
+use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
 use client::Client;
 use domain::config::VersionSelector;
@@ -14,7 +14,7 @@ use domain::model::{ConfigKey, Md5};
 /// A local gray version: its config, its name and the MD5 of its content.
 pub(super) type LocalGrayVersion = (ConfigKey, Box<str>, Md5);
 
-impl Follower {
+impl SyncWorker {
     /// Reports the local gray versions that are missing in the remote registry. One that was `equal` before was stopped
     /// remotely, and is stopped locally too.
     pub(super) async fn compare_gray_versions(
@@ -23,12 +23,12 @@ impl Follower {
         equal: &mut HashSet<LocalGrayVersion>,
     ) -> Result<()> {
         let (state, mut failures, mut still) = (&self.parts.configs.state, Vec::new(), HashSet::new());
-        for key in state.keys_with_grays() {
-            if !self.task.covers(&key.namespace_id()) {
+        for key in state.keys_with_gray_versions() {
+            if !self.task.includes_namespace(&key.namespace_id()) {
                 continue;
             }
-            let theirs = client.variants(name(&key)).await?;
-            for gray in state.grays(&key).as_slice() {
+            let theirs = client.list_gray_versions(config_name_parts(&key)).await?;
+            for gray in state.gray_versions(&key).as_slice() {
                 let known = (key.clone(), gray.name.clone(), gray.md5);
                 let why = match theirs.iter().find(|there| there.name == *gray.name) {
                     Some(there) if there.config.has_md5(gray.md5_hex.as_str()) => {
@@ -38,7 +38,8 @@ impl Follower {
                     Some(_) => "differs in the remote registry",
                     None if equal.contains(&known) => {
                         let (name, rule) = (gray.name.clone(), gray.rule.clone());
-                        let (variant, caller) = (VersionSelector::Gray { name, rule }, Caller::follower());
+                        let (variant, caller) =
+                            (VersionSelector::Gray { name, rule }, Caller::registry_sync());
                         self.parts.configs.remove(key.clone(), variant, &caller).await?;
                         continue;
                     }
@@ -46,11 +47,16 @@ impl Follower {
                         "active only in this cluster; stop it here if its clients should get the stable version"
                     }
                 };
-                failures.push(format!("gray version {} of {}: {why}", gray.name, path(&key)));
+                failures.push(format!(
+                    "gray version {} of {}: {why}",
+                    gray.name,
+                    config_path(&key)
+                ));
             }
         }
         *equal = still;
-        self.memory().set_failures(FailureCategory::Variants, failures);
+        self.lock_sync_state()
+            .set_failures(FailureCategory::Variants, failures);
         Ok(())
     }
 }

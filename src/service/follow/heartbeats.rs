@@ -6,10 +6,10 @@ use futures_util::future::join_all;
 use tokio::time::sleep_until;
 
 use super::error::{Result, isolate_failure};
-use super::follower::Follower;
-use super::pool::Pool;
+use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
 use super::services::to_full_instance;
+use super::worker::SyncWorker;
 use client::{Client, Product};
 use domain::follow::{Registered, without_heartbeat_settings};
 use domain::model::{Endpoint, ServiceKey};
@@ -22,11 +22,11 @@ const HEARTBEATS_PER_CONNECTION: usize = 100;
 /// Maximum number of connections for heartbeats.
 const WORKERS_MAX: usize = 64;
 
-impl Follower {
+impl SyncWorker {
     /// Sends heartbeats for all instances that were synced to the remote registry, starting immediately because they
     /// may be about to expire.
-    pub(super) async fn keep_alive(&self) {
-        let mut pool = Pool::default();
+    pub(super) async fn run_heartbeats(&self) {
+        let mut pool = RemoteClientPool::default();
         loop {
             let mut next = clock::now() + HEARTBEAT_INTERVAL;
             if let Err(error) = self.send_all_heartbeats(&mut pool).await {
@@ -38,10 +38,10 @@ impl Follower {
         }
     }
 
-    async fn send_all_heartbeats(&self, pool: &mut Pool) -> Result<()> {
+    async fn send_all_heartbeats(&self, pool: &mut RemoteClientPool) -> Result<()> {
         // Let the synced instances expire once another cluster has taken over the sync.
         let is_displaced = !self.report().displaced_by.is_empty();
-        let copies: Vec<_> = self.memory().remote_copies().collect();
+        let copies: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
             self.progress().clear_error(SyncLoopKind::Beats);
             return Ok(());
@@ -49,12 +49,13 @@ impl Follower {
         pool.connect(&self.task).await?;
         // The first heartbeat renews the login if it has expired.
         let product = pool.product;
-        self.send_heartbeat_batch(pool.first()?, product, first).await?;
+        self.send_heartbeat_batch(pool.primary_client()?, product, first)
+            .await?;
         let (workers, mut sent) = (
             others.len().div_ceil(HEARTBEATS_PER_CONNECTION).min(WORKERS_MAX),
             Vec::new(),
         );
-        for (client, part) in pool.distribute(others, workers) {
+        for (client, part) in pool.distribute_work(others, workers) {
             sent.push(self.send_heartbeat_batch(client, product, part));
         }
         join_all(sent).await.into_iter().collect::<Result<()>>()?;
@@ -73,7 +74,7 @@ impl Follower {
                 isolate_failure(self.send_heartbeat(client, product, service, endpoint).await)?
             {
                 let failure = format!("{endpoint}: {error}");
-                self.memory().set_service_failure(service, Some(failure));
+                self.lock_sync_state().set_service_failure(service, Some(failure));
             }
         }
         Ok(())
@@ -88,7 +89,7 @@ impl Follower {
     ) -> Result<()> {
         let _beating = self.beating.read().await;
         let known = {
-            let memory = self.memory();
+            let memory = self.lock_sync_state();
             let copy = memory
                 .services
                 .get(service)
@@ -114,9 +115,9 @@ impl Follower {
             service.namespace_id(),
             to_full_instance(service, endpoint, &content, true),
         );
-        self.mark(&mut copy);
+        self.add_sync_marker(&mut copy);
         // A heartbeat would mark the synced instance healthy again.
-        if !(content.healthy && client.beat(id.as_public_str(), &copy, product).await?) {
+        if !(content.healthy && client.send_heartbeat(id.as_public_str(), &copy, product).await?) {
             client.register_instance(id.as_public_str(), &copy).await?;
         }
         Ok(())

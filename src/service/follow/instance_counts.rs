@@ -28,7 +28,7 @@ pub(super) struct ServiceInstanceCounts {
 
 impl ServiceInstanceCounts {
     /// Recounts a service.
-    pub(super) fn set(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
+    pub(super) fn recount_service(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
         let now = InstanceCounts {
             copies: ours.copies.len() as u64,
             here: ours.clients.len() as u64,

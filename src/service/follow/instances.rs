@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use super::error::{FollowError, Result};
-use super::follower::Follower;
+use super::error::{Result, SyncError};
 use super::instance_counts::ServiceInstanceCounts;
 use super::pending::{LocalChanges, PendingNames};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
 use super::relisting::RelistDelays;
-use super::sync_loop::{PollResult, Scope, SyncContext, SyncedKind};
-use super::watch::Watch;
+use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
+use super::watch::RemoteWatch;
+use super::worker::SyncWorker;
 use client::Product;
-use domain::follow::{Comparison, RemoteService, SyncPlan, SyncRules};
+use domain::follow::{RemoteService, ServiceSyncSnapshot, SyncPlan, SyncRules};
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
 use engine::discovery::Readiness;
@@ -52,7 +52,10 @@ impl SyncedKind for RemoteServices {
 
     async fn list(tools: &mut SyncContext<ServiceKey>) -> Result<RemoteServices> {
         let product = tools.pool.product;
-        let (contact, client) = (tools.watch.contact(product), tools.pool.first()?);
+        let (contact, client) = (
+            tools.watch.connection_epoch(product),
+            tools.pool.primary_client()?,
+        );
         let mut theirs = RemoteServices::default();
         for id in &tools.namespaces {
             // Count first, so that a service that is added during the listing changes a later count.
@@ -68,7 +71,7 @@ impl SyncedKind for RemoteServices {
         Ok(theirs)
     }
 
-    fn watch_all(&self, watch: &Watch<ServiceKey>) {
+    fn watch_all(&self, watch: &RemoteWatch<ServiceKey>) {
         watch.request_watches(self.services.keys().map(|service| (service.clone(), None)));
     }
 
@@ -91,7 +94,7 @@ impl SyncedKind for RemoteServices {
     }
 
     async fn poll(&mut self, tools: &mut SyncContext<ServiceKey>) -> Result<PollResult<ServiceKey>> {
-        let (client, mut changed) = (tools.pool.first()?, Vec::new());
+        let (client, mut changed) = (tools.pool.primary_client()?, Vec::new());
         for id in &tools.namespaces {
             let count = client.service_count(id.as_public_str()).await?;
             if self.counts.insert(id.clone(), count) == Some(count) {
@@ -101,7 +104,7 @@ impl SyncedKind for RemoteServices {
             let names = listed.map(|one| ServiceKey::new(id, &one.group, &one.name));
             changed.extend(names.filter(|name| !self.services.contains_key(name)));
         }
-        let (now_ms, memory) = (tools.follower.now_ms(), tools.follower.memory());
+        let (now_ms, memory) = (tools.follower.now_ms(), tools.follower.lock_sync_state());
         let expects_news = |name: &&ServiceKey| {
             memory
                 .services
@@ -121,8 +124,8 @@ impl SyncedKind for RemoteServices {
 
     async fn read(&mut self, tools: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
         let product = tools.pool.product;
-        let (contact, mut asked) = (tools.watch.contact(product), Vec::new());
-        for (client, part) in tools.pool.distribute(names, WORKERS) {
+        let (contact, mut asked) = (tools.watch.connection_epoch(product), Vec::new());
+        for (client, part) in tools.pool.distribute_work(names, WORKERS) {
             asked.push(tools.follower.read_remote_services(client, product, part));
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
@@ -139,32 +142,36 @@ impl SyncedKind for RemoteServices {
         Ok(())
     }
 
-    async fn compare(&mut self, tools: &mut SyncContext<ServiceKey>, scope: Scope<ServiceKey>) -> Result<()> {
+    async fn compare(
+        &mut self,
+        tools: &mut SyncContext<ServiceKey>,
+        scope: ComparisonScope<ServiceKey>,
+    ) -> Result<()> {
         let follower = Arc::clone(&tools.follower);
         if follower.parts.registry.discovery.readiness() != Readiness::Ready {
             let why = "this node has not loaded all instances yet";
-            return Err(FollowError::TryAgain(why.to_owned()));
+            return Err(SyncError::TryAgain(why.to_owned()));
         }
         let is_followed = |name: &ServiceKey| tools.namespaces.contains(&name.namespace_id());
         let confirmed = match scope {
-            Scope::Listed(confirmed) => Some(confirmed),
-            Scope::All | Scope::Changed(_) => None,
+            ComparisonScope::Listed(confirmed) => Some(confirmed),
+            ComparisonScope::All | ComparisonScope::Changed(_) => None,
         };
         let ours = match scope {
-            Scope::Changed(changed) => {
-                let mut ours = follower.sides_of(changed.iter().chain(&self.removing));
+            ComparisonScope::Changed(changed) => {
+                let mut ours = follower.read_local_services(changed.iter().chain(&self.removing));
                 ours.retain(|name, _| is_followed(name));
                 ours
             }
-            Scope::Listed(_) | Scope::All => {
+            ComparisonScope::Listed(_) | ComparisonScope::All => {
                 let (mut ours, mut left): (BTreeMap<_, _>, BTreeMap<_, _>) = follower
                     .list_local_services()
                     .into_iter()
                     .partition(|(name, _)| is_followed(name));
                 // An operator has narrowed the set of synced namespaces.
-                left.retain(|name, _| !follower.task.covers(&name.namespace_id()));
-                follower.remove_copies(&left).await?;
-                let memory = follower.memory();
+                left.retain(|name, _| !follower.task.includes_namespace(&name.namespace_id()));
+                follower.remove_synced_instances(&left).await?;
+                let memory = follower.lock_sync_state();
                 for name in self.services.keys().chain(memory.services.keys()) {
                     ours.entry(name.clone()).or_default();
                 }
@@ -172,7 +179,7 @@ impl SyncedKind for RemoteServices {
                 ours
             }
         };
-        let plans = self.plan(tools, &ours);
+        let plans = self.plan_services(tools, &ours);
         // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
@@ -193,19 +200,19 @@ impl SyncedKind for RemoteServices {
 
 impl RemoteServices {
     /// Compares these services. Returns the non-empty plans.
-    fn plan(
+    fn plan_services(
         &mut self,
         tools: &SyncContext<ServiceKey>,
         ours: &BTreeMap<ServiceKey, LocalInstances>,
     ) -> Vec<(ServiceKey, SyncPlan)> {
         let follower = &tools.follower;
-        let rules = follower.rules(tools.pool.product);
+        let rules = follower.sync_rules(tools.pool.product);
         let (now_ms, nothing, mut plans) = (follower.now_ms(), RemoteService::default(), Vec::new());
-        let mut memory = follower.memory();
+        let mut memory = follower.lock_sync_state();
         for (name, here) in ours {
             let there = self.services.get(name).unwrap_or(&nothing);
             let known = memory.services.entry(name.clone()).or_default();
-            let plan = known.compare(Comparison {
+            let plan = known.compare(ServiceSyncSnapshot {
                 now_ms,
                 there,
                 here,
@@ -228,7 +235,7 @@ impl RemoteServices {
             if plan.refusal.is_some() || !is_unfinished {
                 memory.set_service_failure(name, plan.refusal.map(str::to_owned));
             }
-            self.tallies.set(name, here, &plan);
+            self.tallies.recount_service(name, here, &plan);
             if !plan.is_idle() {
                 plans.push((name.clone(), plan));
             }
@@ -237,9 +244,9 @@ impl RemoteServices {
     }
 }
 
-impl Follower {
+impl SyncWorker {
     /// The rules that apply to all services of this registry.
-    pub(super) fn rules(&self, product: Product) -> SyncRules {
+    pub(super) fn sync_rules(&self, product: Product) -> SyncRules {
         SyncRules {
             is_read_only: self.task.is_read_only,
             decides: self.task.decides,

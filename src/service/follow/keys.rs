@@ -3,10 +3,10 @@
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
 /// Namespace, group and Data ID of the remote config that names the syncing cluster.
-pub(super) const MARKER: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
+pub(super) const MARKER_CONFIG: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
 
 /// Namespace, group and Data ID, for the client.
-pub(super) fn name(key: &ConfigKey) -> (&str, &str, &str) {
+pub(super) fn config_name_parts(key: &ConfigKey) -> (&str, &str, &str) {
     let namespace = match key.namespace() {
         "" => NamespaceId::PUBLIC,
         namespace => namespace,
@@ -15,8 +15,8 @@ pub(super) fn name(key: &ConfigKey) -> (&str, &str, &str) {
 }
 
 /// Namespace, group and Data ID as one string, for operators.
-pub(super) fn path(key: &ConfigKey) -> String {
-    <[&str; 3]>::from(name(key)).join("/")
+pub(super) fn config_path(key: &ConfigKey) -> String {
+    <[&str; 3]>::from(config_name_parts(key)).join("/")
 }
 
 /// Namespace, group and name of a service.

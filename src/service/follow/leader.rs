@@ -11,11 +11,11 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::follower::{Follower, FollowerParts};
 use super::instances::RemoteServices;
 use super::remote_configs::RemoteConfigs;
-use super::report::Report;
+use super::report::SyncReport;
 use super::sync_loop::run_sync_loop;
+use super::worker::{SyncDependencies, SyncWorker};
 use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
 
@@ -29,7 +29,7 @@ const METRICS_READ_INTERVAL: Duration = Duration::from_secs(5);
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs the sync whenever this node is the leader and there is a sync task. Runs until it is cancelled.
-pub async fn run(parts: Arc<FollowerParts>) {
+pub async fn run(parts: Arc<SyncDependencies>) {
     let mut leads_since: Option<Instant> = None;
     let mut confirmed = None;
     let mut read = clock::now();
@@ -40,7 +40,7 @@ pub async fn run(parts: Arc<FollowerParts>) {
             leads_since = None;
             if now >= read + METRICS_READ_INTERVAL {
                 read = now;
-                drop(task(&parts).await);
+                drop(read_task(&parts).await);
             }
             continue;
         }
@@ -48,13 +48,13 @@ pub async fn run(parts: Arc<FollowerParts>) {
         if now < since + HANDOVER_WAIT {
             continue;
         }
-        let Some((task, report)) = task(&parts).await else {
+        let Some((task, report)) = read_task(&parts).await else {
             confirmed = None;
             sleep(IDLE_POLL_INTERVAL).await;
             continue;
         };
         let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
-        let Some(follower) = Follower::open(&parts, task, report, is_confirmed).await else {
+        let Some(follower) = SyncWorker::open(&parts, task, report, is_confirmed).await else {
             continue;
         };
         // `resume --remove` confirms first. A paused sync must not consume that confirmation.
@@ -63,7 +63,7 @@ pub async fn run(parts: Arc<FollowerParts>) {
         }
         tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
         // Boxed, because the compiler cannot prove that such a large future is `Send`.
-        let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).work());
+        let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).run_sync_loops());
         tokio::select! {
             () = wait_for_quorum_loss(&parts) => {
                 tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
@@ -75,19 +75,22 @@ pub async fn run(parts: Arc<FollowerParts>) {
     }
 }
 
-fn is_leader(parts: &FollowerParts) -> bool {
+fn is_leader(parts: &SyncDependencies) -> bool {
     parts.follow.log.consensus().status().leads()
 }
 
 /// The task and its newest report; `None` if there is none or it cannot be read at the moment.
-async fn task(parts: &Arc<FollowerParts>) -> Option<(SyncTask, Report)> {
+async fn read_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
     let follow = Arc::clone(&parts.follow);
-    let read = parts.follow.task_failures.check_blocking(move || follow.task());
+    let read = parts
+        .follow
+        .task_failures
+        .check_blocking(move || follow.task_and_report());
     read.await.flatten()
 }
 
 /// Completes when this node is no longer the leader, or has not heard from a quorum for [`HANDOVER_WAIT`].
-async fn wait_for_quorum_loss(parts: &FollowerParts) {
+async fn wait_for_quorum_loss(parts: &SyncDependencies) {
     let mut heard = clock::now();
     while is_leader(parts) {
         let asked = clock::now();
@@ -100,18 +103,21 @@ async fn wait_for_quorum_loss(parts: &FollowerParts) {
     }
 }
 
-impl Follower {
+impl SyncWorker {
     /// Completes when the task has changed.
     async fn wait_for_task_change(&self) {
-        while task(&self.parts).await.is_none_or(|(task, _)| task == self.task) {
+        while read_task(&self.parts)
+            .await
+            .is_none_or(|(task, _)| task == self.task)
+        {
             sleep(CHECK_INTERVAL).await;
         }
     }
 
-    async fn work(self: Arc<Self>) {
+    async fn run_sync_loops(self: Arc<Self>) {
         match self.task.phase {
             SyncPhase::Running => {
-                let _recording = self.parts.follow.changes.record();
+                let _recording = self.parts.follow.changes.start_recording();
                 // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are cancelled with
                 // this one.
                 let mut tasks = JoinSet::new();
@@ -128,16 +134,16 @@ impl Follower {
                 tasks.spawn(async move { seldom.run_slow_sync().await });
                 tokio::select! {
                     Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "sync task failed; restarting it"),
-                    () = Box::pin(self.keep_alive()) => {}
+                    () = Box::pin(self.run_heartbeats()) => {}
                     () = self.report_periodically() => {}
                 }
             }
             SyncPhase::Paused => {
-                tokio::join!(Box::pin(self.keep_alive()), self.report_periodically());
+                tokio::join!(Box::pin(self.run_heartbeats()), self.report_periodically());
             }
             SyncPhase::Ending | SyncPhase::Dropping => {
                 tokio::select! {
-                    () = Box::pin(self.end()) => {}
+                    () = Box::pin(self.finish_sync()) => {}
                     () = self.report_periodically() => {}
                 }
             }

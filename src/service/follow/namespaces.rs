@@ -3,23 +3,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::{FollowError, Result, isolate_failure};
-use super::follower::Follower;
+use super::error::{Result, SyncError, isolate_failure};
 use super::sync_state::FailureCategory;
+use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 use engine::error::Error;
 
-impl Follower {
+impl SyncWorker {
     /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
-    pub(super) async fn namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
+    pub(super) async fn sync_namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
         // Several loops call this function. The lock prevents one from creating a namespace that another has just seen
         // deleted.
         let _alone = self.comparing_namespaces.lock().await;
         let listed = client.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
-        let is_wanted = |id: &NamespaceId| self.task.covers(id) && !id.is_default();
+        let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();
         theirs.retain(|id, _| is_wanted(id));
         let ours = self.parts.namespaces.all().into_iter();
         let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
@@ -29,14 +29,14 @@ impl Follower {
         let (mut on_both, mut failures) = (BTreeSet::new(), Vec::new());
         for id in &created {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
-            let deleted = |why: &str| Err(FollowError::NeedsOperator(why.to_owned()));
+            let deleted = |why: &str| Err(SyncError::NeedsOperator(why.to_owned()));
             let done = match (theirs.get(id), ours.get(id)) {
                 (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
                 (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
                 (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.add_namespace(id.as_str(), &here.name, &here.description);
-                    made.await.map_err(FollowError::from)
+                    made.await.map_err(SyncError::from)
                 }
                 _ => Ok(()),
             };
@@ -64,7 +64,7 @@ impl Follower {
                 .chain(self.task.namespaces.iter().cloned()),
         );
         self.add_namespaces(client, listed, others, &mut failures).await?;
-        let mut memory = self.memory();
+        let mut memory = self.lock_sync_state();
         memory.set_failures(FailureCategory::Namespaces, failures);
         Ok(memory.namespaces.iter().cloned().collect())
     }
@@ -78,17 +78,17 @@ impl Follower {
         others: BTreeSet<NamespaceId>,
         failures: &mut Vec<String>,
     ) -> Result<()> {
-        let listed = listed.into_iter().filter(|id| self.task.covers(id));
-        self.memory().namespaces.extend(listed);
+        let listed = listed.into_iter().filter(|id| self.task.includes_namespace(id));
+        self.lock_sync_state().namespaces.extend(listed);
         for id in others {
-            if !self.task.covers(&id) || self.memory().namespaces.contains(&id) {
+            if !self.task.includes_namespace(&id) || self.lock_sync_state().namespaces.contains(&id) {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
                 // Nacos rejects every request for some IDs.
                 Err(ClientError::Refused(why)) => failures.push(format!("namespace {id}: {why}")),
                 Err(error) => return Err(error.into()),
-                Ok(_) => self.memory().namespaces.extend([id]),
+                Ok(_) => self.lock_sync_state().namespaces.extend([id]),
             }
         }
         Ok(())
@@ -101,9 +101,9 @@ impl Follower {
         listed: &client::Namespace,
     ) -> Result<()> {
         // The list of Nacos 1 has no descriptions.
-        let described = client.described_namespaces().await?;
+        let described = client.namespaces_with_descriptions().await?;
         let there = described.iter().find(|one| one.id == listed.id).unwrap_or(listed);
-        let (namespaces, caller) = (&self.parts.namespaces, Caller::follower());
+        let (namespaces, caller) = (&self.parts.namespaces, Caller::registry_sync());
         match namespaces
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
@@ -130,7 +130,7 @@ impl Follower {
         }
         let created = client.namespaces().await?;
         let found = client.implicit_namespaces(&created).await?;
-        let mut memory = self.memory();
+        let mut memory = self.lock_sync_state();
         memory
             .namespaces
             .extend(found.ids.iter().map(|id| NamespaceId::new(id)));

@@ -24,17 +24,17 @@ pub struct LocalChanges {
 
 /// Guard that enables recording until it is dropped.
 #[derive(Debug)]
-pub(super) struct Recording<'a>(&'a LocalChanges);
+pub(super) struct RecordingGuard<'a>(&'a LocalChanges);
 
 impl LocalChanges {
     /// Begins to record changes.
-    pub(super) fn record(&self) -> Recording<'_> {
+    pub(super) fn start_recording(&self) -> RecordingGuard<'_> {
         self.is_followed.store(true, Ordering::Release);
-        Recording(self)
+        RecordingGuard(self)
     }
 
     /// Records changes of the replicated state. Called on the applier's thread; never blocks.
-    pub fn on_state(&self, events: &[Event]) {
+    pub fn on_state_events(&self, events: &[Event]) {
         if !self.is_followed.load(Ordering::Acquire) {
             return;
         }
@@ -48,7 +48,7 @@ impl LocalChanges {
     }
 
     /// Records changes of the service registry. Called under the registry lock; never blocks.
-    pub fn on_registry(&self, events: &[RegistryEvent]) {
+    pub fn on_registry_events(&self, events: &[RegistryEvent]) {
         if !self.is_followed.load(Ordering::Acquire) {
             return;
         }
@@ -62,7 +62,7 @@ impl LocalChanges {
     }
 }
 
-impl Drop for Recording<'_> {
+impl Drop for RecordingGuard<'_> {
     fn drop(&mut self) {
         self.0.is_followed.store(false, Ordering::Release);
         drop((self.0.configs.take(), self.0.services.take()));
@@ -89,12 +89,12 @@ impl<K> Default for PendingNames<K> {
 }
 
 impl<K: Eq + Hash> PendingNames<K> {
-    fn names(&self) -> MutexGuard<'_, HashSet<K>> {
+    fn lock_names(&self) -> MutexGuard<'_, HashSet<K>> {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
-        let mut all = self.names();
+        let mut all = self.lock_names();
         for name in names {
             if all.len() < PENDING_MAX {
                 all.insert(name);
@@ -107,7 +107,7 @@ impl<K: Eq + Hash> PendingNames<K> {
     }
 
     /// Waits until names are added or the set becomes incomplete. Cancel safe.
-    pub(super) async fn changed(&self) {
+    pub(super) async fn wait_for_change(&self) {
         self.wake.notified().await;
     }
 
@@ -118,7 +118,7 @@ impl<K: Eq + Hash> PendingNames<K> {
 
     /// The names that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
-        let names = std::mem::take(&mut *self.names());
+        let names = std::mem::take(&mut *self.lock_names());
         (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)
     }
 }

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::try_join_all;
 
 use super::error::{Result, isolate_failure};
-use super::follower::Follower;
 use super::instance_counts::InstanceCounts;
-use super::pool::{Pool, WORKERS};
+use super::pool::{RemoteClientPool, WORKERS};
 use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
-use super::services::{COPY_MARKER_KEY, to_full_instance, unmark};
+use super::services::{SYNC_MARKER_METADATA_KEY, set_removed_marker, to_full_instance};
+use super::worker::SyncWorker;
 use super::{Side, SyncEdit, SyncKey, SyncRecord};
 use crate::service::base::caller::Caller;
 use client::{Client, Product};
@@ -22,15 +22,15 @@ use domain::naming::LocalInstances;
 use domain::state::NAMING_BATCH_MAX;
 
 /// An instance synced from the remote registry that must be registered, updated or removed locally.
-type LocalCopyChange = (ServiceKey, Endpoint, Option<Registered>);
+type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
 /// An instance sync record to store or remove.
-type InstanceNoteChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
+type InstanceSyncRecordChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
 
-impl Follower {
+impl SyncWorker {
     /// Executes plans. `total` counts all services. Returns the pending removals.
     pub(super) async fn execute_plans(
         &self,
-        pool: &mut Pool,
+        pool: &mut RemoteClientPool,
         mut plans: Vec<(ServiceKey, SyncPlan)>,
         total: InstanceCounts,
         confirmed: Option<u64>,
@@ -40,7 +40,7 @@ impl Follower {
             let noted = plan.notes.drain(..);
             notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
         }
-        self.store_instance_notes(notes).await?;
+        self.store_instance_sync_records(notes).await?;
         let removing = self.filter_removals(&mut plans, total, confirmed);
         let mut copies = Vec::new();
         for (service, plan) in &mut plans {
@@ -52,13 +52,13 @@ impl Follower {
                 ),
                 // Leave the synced instances unchanged: they are needed to detect what has changed remotely.
                 Err(error) => self
-                    .memory()
+                    .lock_sync_state()
                     .set_service_failure(service, Some(error.to_string())),
             }
         }
         // Register synced instances before removing others, so that no service is left without instances.
         copies.sort_by_key(|(.., copy)| copy.is_none());
-        self.store_copies(copies).await?;
+        self.store_synced_instances(copies).await?;
         self.apply_remote_changes(pool, plans).await?;
         Ok(removing)
     }
@@ -82,9 +82,12 @@ impl Follower {
                 removed.entry(*side).or_default().push((place, *effect));
             }
         }
-        let (now_ms, mut memory, mut removing) = (self.now_ms(), self.memory(), PendingRemovals::default());
+        let (now_ms, mut memory, mut removing) =
+            (self.now_ms(), self.lock_sync_state(), PendingRemovals::default());
         let kept = (total.copies as usize).saturating_sub(gone.len());
-        let judged = memory.copy_removals.decide(now_ms, gone, kept, confirmed);
+        let judged = memory
+            .copy_removals
+            .decide_removals(now_ms, gone, kept, confirmed);
         removing.add(&judged);
         let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Ours).map_or(0, Vec::len));
         let mut allowed = BTreeSet::new();
@@ -92,8 +95,8 @@ impl Follower {
             let missing = removed.remove(&side).unwrap_or_default();
             let judged = memory
                 .persistent_removals
-                .of(side)
-                .decide(now_ms, missing, kept, confirmed);
+                .side_mut(side)
+                .decide_removals(now_ms, missing, kept, confirmed);
             removing.add(&judged);
             allowed.extend(judged.remove);
         }
@@ -110,7 +113,7 @@ impl Follower {
     }
 
     async fn apply_local_changes(&self, service: &ServiceKey, plan: &SyncPlan) -> Result<()> {
-        let (registry, caller) = (&self.parts.registry, Caller::follower());
+        let (registry, caller) = (&self.parts.registry, Caller::registry_sync());
         for (at, stored) in &plan.stored {
             let instance = (*stored.instance).clone();
             let done =
@@ -134,7 +137,7 @@ impl Follower {
     /// Sends the remote requests of some plans, and stops tracking the synced instances that were removed.
     pub(super) async fn apply_remote_changes(
         &self,
-        pool: &mut Pool,
+        pool: &mut RemoteClientPool,
         mut plans: Vec<(ServiceKey, SyncPlan)>,
     ) -> Result<()> {
         plans.retain(|(_, plan)| {
@@ -145,28 +148,28 @@ impl Follower {
             drop(self.beating.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
-        for (client, part) in pool.distribute(&plans, WORKERS) {
-            asked.push(self.send_all(client, product, part));
+        for (client, part) in pool.distribute_work(&plans, WORKERS) {
+            asked.push(self.send_remote_writes(client, product, part));
         }
         let ended = try_join_all(asked).await?.into_iter().flatten().collect();
-        self.store_instance_notes(ended).await
+        self.store_instance_sync_records(ended).await
     }
 
-    async fn send_all(
+    async fn send_remote_writes(
         &self,
         client: &mut Client,
         product: Product,
         plans: &[(ServiceKey, SyncPlan)],
-    ) -> Result<Vec<InstanceNoteChange>> {
+    ) -> Result<Vec<InstanceSyncRecordChange>> {
         let mut ended = Vec::new();
         for (service, plan) in plans {
             let (mut failure, mut staying) = (None, Vec::new());
             for write in &plan.writes {
-                let result = self.send(client, product, service, write).await;
+                let result = self.send_remote_write(client, product, service, write).await;
                 // A write that timed out may still take effect.
                 let now_ms = self.now_ms();
                 if write.target == WriteTarget::Persistent
-                    && let Some(state) = self.memory().services.get_mut(service)
+                    && let Some(state) = self.lock_sync_state().services.get_mut(service)
                 {
                     state.record_write_sent(now_ms, &write.endpoint);
                 }
@@ -184,14 +187,14 @@ impl Follower {
             let gone = plan.ended.iter().filter(|at| !staying.contains(at));
             ended.extend(gone.map(|at| (service.clone(), WriteTarget::Copy, at.clone(), None)));
             if failure.is_some() {
-                self.memory().set_service_failure(service, failure);
+                self.lock_sync_state().set_service_failure(service, failure);
             }
             self.record_progress(SyncLoopKind::Instances);
         }
         Ok(ended)
     }
 
-    async fn send(
+    async fn send_remote_write(
         &self,
         client: &mut Client,
         product: Product,
@@ -204,7 +207,7 @@ impl Follower {
             && !(write.verb == WriteOperation::Edit && product.has_operator_overrides());
         let mut one = to_full_instance(service, &write.endpoint, &write.registered, is_ephemeral);
         if is_marked {
-            self.mark(&mut one);
+            self.add_sync_marker(&mut one);
         }
         match write.verb {
             WriteOperation::Register => client.register_instance(namespace, &one).await?,
@@ -212,14 +215,14 @@ impl Follower {
             // An rnacos server would also hide these keys in the registration.
             WriteOperation::Unmark if product == Product::Own => {}
             WriteOperation::Unmark => {
-                let names = [&HEARTBEAT_METADATA_KEYS[..], &[COPY_MARKER_KEY]].concat();
+                let names = [&HEARTBEAT_METADATA_KEYS[..], &[SYNC_MARKER_METADATA_KEY]].concat();
                 client.remove_metadata_overrides(namespace, &one, &names).await?;
             }
             WriteOperation::Deregister => {
                 if product == Product::RNacos {
                     // The remote server keeps the metadata of an address, and applies it to the next instance at that
                     // address.
-                    unmark(&mut one);
+                    set_removed_marker(&mut one);
                     client.register_instance(namespace, &one).await?;
                 }
                 client.deregister_instance(namespace, &one).await?;
@@ -241,14 +244,14 @@ impl Follower {
         let (id, one) = (service.namespace_id(), to_full_instance(service, at, &any, false));
         client.deregister_instance(id.as_public_str(), &one).await?;
         let now_ms = self.now_ms();
-        let mut memory = self.memory();
+        let mut memory = self.lock_sync_state();
         let known = memory.services.entry(service.clone()).or_default();
         known.record_deregistration(now_ms, at);
         Ok(())
     }
 
     /// Stores instance sync records in the Raft log, then in memory.
-    async fn store_instance_notes(&self, notes: Vec<InstanceNoteChange>) -> Result<()> {
+    async fn store_instance_sync_records(&self, notes: Vec<InstanceSyncRecordChange>) -> Result<()> {
         let stored = notes
             .iter()
             .cloned()
@@ -256,8 +259,8 @@ impl Follower {
                 WriteTarget::Persistent => (SyncKey::Persistent(service, at), note),
                 WriteTarget::Copy | WriteTarget::Application => (SyncKey::Copy(service, at), note),
             });
-        self.parts.follow.update_notes(stored.collect()).await?;
-        let mut memory = self.memory();
+        self.parts.follow.update_sync_records(stored.collect()).await?;
+        let mut memory = self.lock_sync_state();
         for (service, target, at, note) in notes {
             memory
                 .services
@@ -269,19 +272,25 @@ impl Follower {
     }
 
     /// Removes all instances of these services that were synced from the remote registry.
-    pub(super) async fn remove_copies(&self, services: &BTreeMap<ServiceKey, LocalInstances>) -> Result<()> {
+    pub(super) async fn remove_synced_instances(
+        &self,
+        services: &BTreeMap<ServiceKey, LocalInstances>,
+    ) -> Result<()> {
         let mut copies = Vec::new();
         for (service, sides) in services {
             copies.extend(sides.copies.keys().map(|at| (service.clone(), at.clone(), None)));
         }
-        self.store_copies(copies).await
+        self.store_synced_instances(copies).await
     }
 
     /// Registers, updates and removes the instances that are synced from the remote registry.
-    async fn store_copies(&self, copies: Vec<LocalCopyChange>) -> Result<()> {
+    async fn store_synced_instances(&self, copies: Vec<SyncedInstanceChange>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
             let edit = SyncEdit::Copy(part.to_vec());
-            self.parts.follow.edit(edit, &Caller::follower()).await?;
+            self.parts
+                .follow
+                .apply_sync_edit(edit, &Caller::registry_sync())
+                .await?;
         }
         Ok(())
     }

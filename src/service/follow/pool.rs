@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::error::{FollowError, Result};
+use super::error::{Result, SyncError};
 use client::http::{Limits, Route};
 use client::{Client, ClientError, Credentials, Product, Transport};
 use domain::follow::SyncTask;
 
 /// Limits for each request. A heartbeat that takes longer would arrive too late.
-const LIMITS: Limits = Limits {
+const REQUEST_LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
     answer: Duration::from_secs(10),
     body_bytes: 256 << 20,
@@ -18,23 +18,23 @@ const LIMITS: Limits = Limits {
 pub(super) const WORKERS: usize = 16;
 
 /// A client for one node of the remote registry. It connects on its first request.
-pub(super) fn client(task: &SyncTask, url: &str) -> Result<Client> {
+pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
     let login = match &*task.user {
         "" => Credentials::None,
         user => Credentials::Password(user.to_owned(), vec![task.password.to_string()]),
     };
     let route = Route {
-        limits: LIMITS,
-        ..Route::to(client::nacos_url(url).map_err(ClientError::from)?)
+        limits: REQUEST_LIMITS,
+        ..Route::direct(client::nacos_url(url).map_err(ClientError::from)?)
     };
     Ok(Client::new(
-        Transport::with_route(route, login)?.with_reads(client::ReadConsistency::Linearizable),
+        Transport::with_route(route, login)?.with_read_consistency(client::ReadConsistency::Linearizable),
     ))
 }
 
 /// Clients for the node of the remote registry that is responding.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pool {
+pub(super) struct RemoteClientPool {
     /// The first client is used for single requests, and has the latest token.
     clients: Vec<Client>,
     /// A client from before an outage. Its token is tried first, because Nacos rejects logins for a few seconds after
@@ -46,13 +46,13 @@ pub(super) struct Pool {
     pub(super) product: Product,
 }
 
-impl Pool {
+impl RemoteClientPool {
     /// Returns a client whose node has responded, connecting if needed. Tries each node once.
     pub(super) async fn connect(&mut self, task: &SyncTask) -> Result<&mut Client> {
         let urls: Vec<&str> = task.urls().collect();
         let mut attempts = urls.len();
         while self.clients.is_empty() {
-            let mut client = client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
+            let mut client = new_remote_client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
             if let Some(earlier) = &self.earlier {
                 client.reuse_token_of(earlier);
             }
@@ -74,31 +74,31 @@ impl Pool {
                 }
             }
         }
-        self.first()
+        self.primary_client()
     }
 
     /// Drops the node if it is unresponsive, because it may come back with another version. Logs in again after a
     /// rejection.
-    pub(super) fn handle_error(&mut self, error: &FollowError) {
+    pub(super) fn handle_error(&mut self, error: &SyncError) {
         match error {
-            FollowError::Silent(_) if !self.clients.is_empty() => {
+            SyncError::Silent(_) if !self.clients.is_empty() => {
                 self.earlier = self.clients.drain(..).next();
                 self.node += 1;
             }
-            FollowError::NeedsOperator(_) => (self.clients, self.earlier) = (Vec::new(), None),
-            FollowError::Silent(_) | FollowError::TryAgain(_) => {}
+            SyncError::NeedsOperator(_) => (self.clients, self.earlier) = (Vec::new(), None),
+            SyncError::Silent(_) | SyncError::TryAgain(_) => {}
         }
     }
 
     /// The client for single requests.
-    pub(super) fn first(&mut self) -> Result<&mut Client> {
-        let missing = || FollowError::TryAgain("not connected to the remote registry".to_owned());
+    pub(super) fn primary_client(&mut self) -> Result<&mut Client> {
+        let missing = || SyncError::TryAgain("not connected to the remote registry".to_owned());
         self.clients.first_mut().ok_or_else(missing)
     }
 
     /// Divides work among at most `most` clients. They reuse the token of the first one, because servers rate-limit
     /// logins.
-    pub(super) fn distribute<'a, T>(
+    pub(super) fn distribute_work<'a, T>(
         &'a mut self,
         work: &'a [T],
         most: usize,

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::error::Result;
-use super::follower::{Follower, FollowerParts};
 use super::instances::RemoteServices;
-use super::keys::{path, service_path};
-use super::pool::Pool;
+use super::keys::{config_path, service_path};
+use super::pool::RemoteClientPool;
 use super::remote_configs::{RemoteConfigs, is_synced};
 use super::sync_loop::{SyncContext, SyncedKind};
-use super::{Report, Side, SyncTask};
+use super::worker::{SyncDependencies, SyncWorker};
+use super::{Side, SyncReport, SyncTask};
 use domain::follow::{
-    Comparison, MAPPING_GROUP, RegistryId, RemoteService, SyncPlan, SyncStep, WriteOperation, WriteTarget,
-    is_conflict, matching_registries,
+    MAPPING_GROUP, RegistryId, RemoteService, ServiceSyncSnapshot, SyncPlan, SyncStep, WriteOperation,
+    WriteTarget, is_conflict, matching_registries,
 };
 use domain::model::{Endpoint, NamespaceId, ServiceKey, UnknownNamespace};
 use engine::error::Error;
@@ -93,11 +93,11 @@ impl Preview {
             add(
                 Side::Theirs,
                 &write.endpoint,
-                action(there.persistent.contains_key(&write.endpoint)),
+                write_action_name(there.persistent.contains_key(&write.endpoint)),
             );
         }
         for (at, _) in &plan.stored {
-            add(Side::Ours, at, action(here.contains(at)));
+            add(Side::Ours, at, write_action_name(here.contains(at)));
         }
         for (side, at, _) in &plan.removed {
             add(*side, at, "delete");
@@ -106,17 +106,17 @@ impl Preview {
     }
 }
 
-fn action(exists: bool) -> &'static str {
+fn write_action_name(exists: bool) -> &'static str {
     if exists { "update" } else { "create" }
 }
 
 /// Compares both sides, and selects the sync bases that the task uses. With `ignores_base`, it selects none.
 pub(super) async fn preview(
-    parts: &Arc<FollowerParts>,
+    parts: &Arc<SyncDependencies>,
     task: &mut SyncTask,
     ignores_base: bool,
 ) -> Result<Preview> {
-    let mut tools = SyncContext::new(open(parts, task).await?);
+    let mut tools = SyncContext::new(open_worker(parts, task).await?);
     let listed = list_namespaces(parts, task, &mut tools).await?;
     let names: Vec<_> = listed
         .iter()
@@ -133,21 +133,21 @@ pub(super) async fn preview(
     let theirs = RemoteConfigs::list(&mut tools).await?;
     if !ignores_base && !task.is_read_only {
         let mut base = parts.follow.read_base().await?;
-        base.retain(|entry| task.covers(&entry.about.namespace_id()));
-        let addresses: Vec<_> = task.urls().map(RegistryId::of).collect();
+        base.retain(|entry| task.includes_namespace(&entry.about.namespace_id()));
+        let addresses: Vec<_> = task.urls().map(RegistryId::from_address).collect();
         task.bases
             .extend(matching_registries(&base, &addresses, |key| theirs.md5(key)));
         task.bases.sort_unstable();
         task.bases.dedup();
         // Below the feature level that stores a sync base, only the sync records of a running task exist.
-        task.bases.retain(|_| parts.follow.stores_base());
-        tools.follower = open(parts, task).await?;
+        task.bases.retain(|_| parts.follow.supports_sync_base());
+        tools.follower = open_worker(parts, task).await?;
     }
     let mut tools = tools.for_other_kind();
     let services = RemoteServices::list(&mut tools).await?;
     let follower = &tools.follower;
     let mut preview = Preview {
-        has_base: follower.memory().has_base(),
+        has_base: follower.lock_sync_state().has_base(),
         warnings,
         ..Preview::default()
     };
@@ -159,18 +159,18 @@ pub(super) async fn preview(
     Ok(preview)
 }
 
-async fn open(parts: &Arc<FollowerParts>, task: &SyncTask) -> Result<Arc<Follower>> {
+async fn open_worker(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<Arc<SyncWorker>> {
     let report = parts
         .follow
-        .task()?
-        .map_or_else(Report::default, |(_, report)| report);
-    let follower = Follower::open(parts, task.clone(), report, false).await;
+        .task_and_report()?
+        .map_or_else(SyncReport::default, |(_, report)| report);
+    let follower = SyncWorker::open(parts, task.clone(), report, false).await;
     Ok(follower.ok_or_else(|| Error::Internal("failed to read the sync base".to_owned()))?)
 }
 
 /// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.
 pub(super) async fn list_namespaces<K>(
-    parts: &FollowerParts,
+    parts: &SyncDependencies,
     task: &SyncTask,
     tools: &mut SyncContext<K>,
 ) -> Result<Vec<client::Namespace>> {
@@ -190,11 +190,11 @@ pub(super) async fn list_namespaces<K>(
     follower
         .add_namespaces(client, listed, others.collect(), &mut Vec::new())
         .await?;
-    tools.namespaces = follower.memory().namespaces.iter().cloned().collect();
+    tools.namespaces = follower.lock_sync_state().namespaces.iter().cloned().collect();
     Ok(created)
 }
 
-impl Follower {
+impl SyncWorker {
     fn preview_namespaces(&self, theirs: &BTreeSet<NamespaceId>, preview: &mut Preview) {
         let ours: BTreeSet<_> = self
             .parts
@@ -214,7 +214,7 @@ impl Follower {
                 true => side == Side::Ours,
                 false => !shared.contains(id.as_str()),
             };
-            if is_created && self.task.covers(id) && !id.is_default() {
+            if is_created && self.task.includes_namespace(id) && !id.is_default() {
                 preview.add(side, format!("namespace {id}"), "create", false);
             }
         }
@@ -222,18 +222,18 @@ impl Follower {
 
     fn preview_configs(&self, theirs: &RemoteConfigs, preview: &mut Preview) {
         for key in self.all_configs(theirs) {
-            if !theirs.covers(&key) || !is_synced(&key) {
+            if !theirs.is_in_synced_namespace(&key) || !is_synced(&key) {
                 continue;
             }
             let there = theirs.md5(&key);
             let here = self.parts.configs.state.get(&key).map(|entry| entry.md5);
-            let base = self.memory().configs.get(&key).copied();
-            let step = self.task.step(there, here, base);
+            let base = self.lock_sync_state().configs.get(&key).copied();
+            let step = self.task.next_sync_step(there, here, base);
             let is_merged =
                 key.group() == MAPPING_GROUP && !self.task.is_read_only && there.and(here).is_some();
             let mut add = |side, action| {
                 let is_conflict = !is_merged && is_conflict(step, there, here, base);
-                preview.add(side, format!("config {}", path(&key)), action, is_conflict);
+                preview.add(side, format!("config {}", config_path(&key)), action, is_conflict);
             };
             match step {
                 SyncStep::CopyTo(_) | SyncStep::Settle(_) if is_merged => {
@@ -241,10 +241,10 @@ impl Follower {
                     add(Side::Ours, "update");
                 }
                 SyncStep::CopyTo(Side::Theirs) | SyncStep::Settle(Side::Ours) => {
-                    add(Side::Theirs, action(there.is_some()))
+                    add(Side::Theirs, write_action_name(there.is_some()))
                 }
                 SyncStep::CopyTo(Side::Ours) | SyncStep::Settle(Side::Theirs) => {
-                    add(Side::Ours, action(here.is_some()))
+                    add(Side::Ours, write_action_name(here.is_some()))
                 }
                 SyncStep::RemoveFrom(side) => add(side, "delete"),
                 SyncStep::Nothing | SyncStep::Agree(_) | SyncStep::Forget | SyncStep::OnlyHere => {}
@@ -252,17 +252,21 @@ impl Follower {
         }
     }
 
-    fn preview_instances(&self, theirs: &RemoteServices, pool: &Pool, preview: &mut Preview) {
+    fn preview_instances(&self, theirs: &RemoteServices, pool: &RemoteClientPool, preview: &mut Preview) {
         let mut ours: BTreeMap<_, _> = self.list_local_services();
-        ours.retain(|name, _| self.task.covers(&name.namespace_id()));
+        ours.retain(|name, _| self.task.includes_namespace(&name.namespace_id()));
         for name in theirs.services.keys() {
             ours.entry(name.clone()).or_default();
         }
-        let (rules, now_ms, nothing) = (self.rules(pool.product), self.now_ms(), RemoteService::default());
+        let (rules, now_ms, nothing) = (
+            self.sync_rules(pool.product),
+            self.now_ms(),
+            RemoteService::default(),
+        );
         for (name, here) in &ours {
             let there = theirs.services.get(name).unwrap_or(&nothing);
-            let mut known = self.memory().services.remove(name).unwrap_or_default();
-            let plan = known.compare(Comparison {
+            let mut known = self.lock_sync_state().services.remove(name).unwrap_or_default();
+            let plan = known.compare(ServiceSyncSnapshot {
                 now_ms,
                 there,
                 here,

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::error::{FollowError, Result};
-use super::follower::Follower;
+use super::error::{Result, SyncError};
 use super::report::NAMES_MAX;
-use super::{Report, SyncEdit};
+use super::worker::SyncWorker;
+use super::{SyncEdit, SyncReport};
 use crate::service::base::caller::Caller;
 use crate::service::base::failure_log::FailureLog;
 use engine::clock;
@@ -35,7 +35,7 @@ pub(super) struct Progress {
     /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
     /// complete.
     moved: BTreeMap<SyncLoopKind, Instant>,
-    errors: BTreeMap<SyncLoopKind, FollowError>,
+    errors: BTreeMap<SyncLoopKind, SyncError>,
 }
 
 impl Progress {
@@ -45,7 +45,7 @@ impl Progress {
     }
 }
 
-impl Follower {
+impl SyncWorker {
     /// Records that the remote registry has responded, and that a loop has completed its pending work.
     pub(super) fn record_progress(&self, part: SyncLoopKind) {
         self.report().heard_ms = clock::wall_ms();
@@ -59,7 +59,7 @@ impl Follower {
     }
 
     /// Records why a loop currently cannot continue.
-    pub(super) fn record_failure(&self, part: SyncLoopKind, error: &FollowError) {
+    pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
         let mut progress = self.progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.moved.entry(part).or_insert_with(clock::now);
@@ -73,11 +73,11 @@ impl Follower {
     /// Periodically reports the progress of this node to all nodes.
     pub(super) async fn report_periodically(&self) {
         let failures = FailureLog::new("storing the sync progress");
-        let mut stored: Option<(Report, Instant)> = None;
+        let mut stored: Option<(SyncReport, Instant)> = None;
         loop {
             let reporting = self.reporting.lock().await;
             let report = self.current_report();
-            let is_known = |(before, at): &(Report, Instant)| {
+            let is_known = |(before, at): &(SyncReport, Instant)| {
                 at.elapsed() < REPORT_INTERVAL
                     && before.lag_ms(0).is_some()
                     && before.has_same_problems(&report)
@@ -96,15 +96,15 @@ impl Follower {
     }
 
     /// Builds an up-to-date report.
-    pub(super) fn current_report(&self) -> Report {
+    pub(super) fn current_report(&self) -> SyncReport {
         let mut report = self.report().clone();
         {
-            let memory = self.memory();
-            report.copies_there = memory.remote_copies().count() as u64;
+            let memory = self.lock_sync_state();
+            report.copies_there = memory.instances_synced_to_remote().count() as u64;
             report.failures = memory.failures(NAMES_MAX);
         }
         let progress = self.progress();
-        let needs_operator = |error: &&FollowError| matches!(error, FollowError::NeedsOperator(_));
+        let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));
         let worst = progress.errors.values().find(needs_operator);
         report.needs_operator = worst.is_some();
         let error = worst.or(progress.errors.values().next());
@@ -117,8 +117,12 @@ impl Follower {
         report
     }
 
-    pub(super) async fn store_report(&self, report: &Report) -> Result<()> {
+    pub(super) async fn store_report(&self, report: &SyncReport) -> Result<()> {
         let edit = SyncEdit::Report(report.to_stored().into());
-        Ok(self.parts.follow.edit(edit, &Caller::follower()).await?)
+        Ok(self
+            .parts
+            .follow
+            .apply_sync_edit(edit, &Caller::registry_sync())
+            .await?)
     }
 }

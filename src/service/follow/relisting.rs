@@ -5,12 +5,12 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use domain::follow::pause;
+use domain::follow::pause_after_comparison;
 
 /// Minimum and maximum delay between full listings while notifications cover all changes in between. Listing takes 1%
 /// of the time, or at most 10% if the lists are very long.
-const NOTIFIED_PAUSE_MIN: Duration = Duration::from_secs(5);
-const NOTIFIED_PAUSE_MAX: Duration = Duration::from_secs(60);
+const NOTIFIED_RELIST_DELAY_MIN: Duration = Duration::from_secs(5);
+const NOTIFIED_RELIST_DELAY_MAX: Duration = Duration::from_secs(60);
 /// Time after which removals need another listing.
 pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 
@@ -25,11 +25,11 @@ pub(super) struct RelistDelays {
 
 /// The schedule of full listings for one kind of resource.
 #[derive(Debug, Default)]
-pub(super) struct Relisting {
+pub(super) struct RelistSchedule {
     wanted: Notify,
 }
 
-impl Relisting {
+impl RelistSchedule {
     /// Requests a listing as soon as possible.
     pub(super) fn request(&self) {
         self.wanted.notify_one();
@@ -39,9 +39,9 @@ impl Relisting {
     pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
         let pause = match is_notified {
             true => (took * 99)
-                .clamp(NOTIFIED_PAUSE_MIN, NOTIFIED_PAUSE_MAX)
+                .clamp(NOTIFIED_RELIST_DELAY_MIN, NOTIFIED_RELIST_DELAY_MAX)
                 .max(took * 9),
-            false => pause(took, Duration::ZERO, pauses.factor, pauses.max),
+            false => pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max),
         };
         let wanted = async {
             // Listing never takes more than half of the time.
@@ -63,9 +63,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn listings_are_infrequent_with_notifications() {
-        let relisting = Relisting::default();
+        let relisting = RelistSchedule::default();
         let rested = async |took: u64, is_notified| {
-            let began = Instant::now();
+            let started = Instant::now();
             relisting
                 .wait_until_due(
                     Duration::from_millis(took),
@@ -76,7 +76,7 @@ mod tests {
                     is_notified,
                 )
                 .await;
-            began.elapsed().as_millis()
+            started.elapsed().as_millis()
         };
         assert_eq!(
             (

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::keys::MARKER;
+use super::keys::MARKER_CONFIG;
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
 /// All remote configs in the synced namespaces.
 #[derive(Debug, Default)]
 pub(super) struct RemoteConfigs {
     /// The remote configs of each namespace, keyed by namespace ID.
-    lists: BTreeMap<Box<str>, List>,
+    lists: BTreeMap<Box<str>, NamespaceConfigs>,
 }
 
 /// The configs of a namespace.
 #[derive(Debug, Default)]
-struct List {
+struct NamespaceConfigs {
     /// MD5s of the remote configs; `None` for those that are not synced.
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
     /// Number of configs that the remote registry counts but does not list in `md5s`.
@@ -38,8 +38,10 @@ pub(super) enum CountComparison {
 
 impl RemoteConfigs {
     /// An empty list for each of these namespaces.
-    pub(super) fn of(namespaces: &[NamespaceId]) -> RemoteConfigs {
-        let lists = namespaces.iter().map(|id| (id.as_str().into(), List::default()));
+    pub(super) fn for_namespaces(namespaces: &[NamespaceId]) -> RemoteConfigs {
+        let lists = namespaces
+            .iter()
+            .map(|id| (id.as_str().into(), NamespaceConfigs::default()));
         RemoteConfigs {
             lists: lists.collect(),
         }
@@ -51,7 +53,7 @@ impl RemoteConfigs {
     }
 
     /// Whether a config belongs to a synced namespace.
-    pub(super) fn covers(&self, key: &ConfigKey) -> bool {
+    pub(super) fn is_in_synced_namespace(&self, key: &ConfigKey) -> bool {
         self.lists.contains_key(key.namespace())
     }
 
@@ -95,7 +97,7 @@ impl RemoteConfigs {
     }
 
     /// Compares a new count with the known configs.
-    pub(super) fn count(&mut self, namespace: &NamespaceId, count: u64) -> CountComparison {
+    pub(super) fn compare_count(&mut self, namespace: &NamespaceId, count: u64) -> CountComparison {
         let Some(list) = self.lists.get_mut(namespace.as_str()) else {
             return CountComparison::Same;
         };
@@ -110,7 +112,7 @@ impl RemoteConfigs {
     }
 
     /// Adopts the counts of a newer full listing. Returns the names on which it disagrees.
-    pub(super) fn changed_in(&mut self, newer: &RemoteConfigs) -> Vec<ConfigKey> {
+    pub(super) fn diff_with_listing(&mut self, newer: &RemoteConfigs) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         for (id, list) in &mut self.lists {
             let Some(newer) = newer.lists.get(id) else {
@@ -132,7 +134,7 @@ impl RemoteConfigs {
 /// Whether a config is synced. The marker config, which names the syncing cluster, is not, because it differs between
 /// the two sides.
 pub(super) fn is_synced(key: &ConfigKey) -> bool {
-    key.is_storable() && !(key.data_id() == MARKER.2 && key.group() == MARKER.1)
+    key.is_storable() && !(key.data_id() == MARKER_CONFIG.2 && key.group() == MARKER_CONFIG.1)
 }
 
 #[cfg(test)]
@@ -143,8 +145,8 @@ mod tests {
         ConfigKey::new(&NamespaceId::default(), "g", data_id)
     }
 
-    fn listed(names: &[(&str, u8)]) -> RemoteConfigs {
-        let mut theirs = RemoteConfigs::of(&[NamespaceId::default()]);
+    fn remote_listing(names: &[(&str, u8)]) -> RemoteConfigs {
+        let mut theirs = RemoteConfigs::for_namespaces(&[NamespaceId::default()]);
         for (name, content) in names {
             theirs.put(key(name), Some(Md5([*content; 16])));
         }
@@ -154,31 +156,37 @@ mod tests {
 
     #[test]
     fn newer_listing_finds_missed_changes() {
-        let mut theirs = listed(&[("a", 1), ("b", 1), ("c", 1)]);
-        let newer = listed(&[("a", 1), ("b", 2), ("d", 1)]);
-        assert_eq!(theirs.changed_in(&newer), [key("b"), key("d"), key("c")]);
-        assert_eq!(theirs.changed_in(&listed(&[("a", 1), ("b", 1), ("c", 1)])), []);
+        let mut theirs = remote_listing(&[("a", 1), ("b", 1), ("c", 1)]);
+        let newer = remote_listing(&[("a", 1), ("b", 2), ("d", 1)]);
+        assert_eq!(theirs.diff_with_listing(&newer), [key("b"), key("d"), key("c")]);
+        assert_eq!(
+            theirs.diff_with_listing(&remote_listing(&[("a", 1), ("b", 1), ("c", 1)])),
+            []
+        );
     }
 
     #[test]
     fn count_detects_new_configs() {
         let public = NamespaceId::default();
-        let mut theirs = listed(&[("a", 1)]);
-        theirs.put(ConfigKey::new(&public, MARKER.1, MARKER.2), Some(Md5([1; 16])));
+        let mut theirs = remote_listing(&[("a", 1)]);
+        theirs.put(
+            ConfigKey::new(&public, MARKER_CONFIG.1, MARKER_CONFIG.2),
+            Some(Md5([1; 16])),
+        );
         assert_eq!(theirs.configs().count(), 1, "the marker only counts");
-        assert_eq!(theirs.count(&public, 2), CountComparison::Same);
-        assert_eq!(theirs.count(&public, 4), CountComparison::New(2));
+        assert_eq!(theirs.compare_count(&public, 2), CountComparison::Same);
+        assert_eq!(theirs.compare_count(&public, 4), CountComparison::New(2));
         assert_eq!(
-            theirs.count(&public, 4),
+            theirs.compare_count(&public, 4),
             CountComparison::StillDifferent,
             "they were not found"
         );
-        assert_eq!(theirs.count(&public, 1), CountComparison::Different);
-        assert_eq!(theirs.count(&public, 1), CountComparison::StillDifferent);
+        assert_eq!(theirs.compare_count(&public, 1), CountComparison::Different);
+        assert_eq!(theirs.compare_count(&public, 1), CountComparison::StillDifferent);
         theirs.set_count(&public, 1);
-        assert_eq!(theirs.count(&public, 1), CountComparison::Same);
+        assert_eq!(theirs.compare_count(&public, 1), CountComparison::Same);
         assert_eq!(
-            theirs.count(&public, 2),
+            theirs.compare_count(&public, 2),
             CountComparison::Different,
             "the list lacks something for another reason"
         );

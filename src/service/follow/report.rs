@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use domain::follow::{RemovalDecision, TEXT_BYTES_MAX};
+use domain::follow::{RemovalDecision, SYNC_STRING_BYTES_MAX};
 
 /// Time without a response from the remote registry after which the data synced from it counts as stale, in
 /// milliseconds.
-const STALE_MS: i64 = 30_000;
+const STALE_THRESHOLD_MS: i64 = 30_000;
 /// Maximum number of names in each list.
 pub(super) const NAMES_MAX: usize = 100;
 
@@ -16,7 +16,7 @@ pub(super) const NAMES_MAX: usize = 100;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
-pub struct Report {
+pub struct SyncReport {
     /// The node that runs the sync.
     pub node: u64,
     /// Start time, as Unix time in milliseconds.
@@ -114,14 +114,14 @@ impl PendingRemovals {
     }
 }
 
-impl Report {
+impl SyncReport {
     /// Number of pending removals.
-    pub(super) fn removals(&self) -> u64 {
+    pub(super) fn pending_removal_count(&self) -> u64 {
         self.config_removals.sum() + self.instance_removals.sum()
     }
 
     /// Reads a stored report. Unknown fields of newer versions are ignored.
-    pub(super) fn read(text: &str) -> Report {
+    pub(super) fn from_stored(text: &str) -> SyncReport {
         serde_json::from_str(text).unwrap_or_default()
     }
 
@@ -130,7 +130,7 @@ impl Report {
         let mut report = self.clone();
         loop {
             let text = serde_json::to_string(&report).unwrap_or_default();
-            if text.len() <= TEXT_BYTES_MAX {
+            if text.len() <= SYNC_STRING_BYTES_MAX {
                 return text;
             }
             let lists = [
@@ -149,11 +149,11 @@ impl Report {
     }
 
     /// Whether a newer report has the same problems as this one, so that it need not be published urgently.
-    pub(super) fn has_same_problems(&self, newer: &Report) -> bool {
+    pub(super) fn has_same_problems(&self, newer: &SyncReport) -> bool {
         (self.standstill_ms > 0) == (newer.standstill_ms > 0)
             && (&self.error, &self.differences, &self.failures)
                 == (&newer.error, &newer.differences, &newer.failures)
-            && (self.removals(), &self.kept) == (newer.removals(), &newer.kept)
+            && (self.pending_removal_count(), &self.kept) == (newer.pending_removal_count(), &newer.kept)
     }
 
     /// Time since the last full comparison of both sides, in milliseconds.
@@ -164,8 +164,8 @@ impl Report {
 
     /// Number of synced instances that may be stale because the remote registry does not respond. Includes configs if
     /// they are synced read-only.
-    pub(super) fn stale(&self, is_read_only: bool, now_ms: i64) -> u64 {
-        if now_ms - self.heard_ms <= STALE_MS {
+    pub(super) fn stale_item_count(&self, is_read_only: bool, now_ms: i64) -> u64 {
+        if now_ms - self.heard_ms <= STALE_THRESHOLD_MS {
             return 0;
         }
         self.copies_here + if is_read_only { self.configs } else { 0 }

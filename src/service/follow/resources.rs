@@ -3,15 +3,15 @@
 //! No sync state is kept for them, so a removal cannot be distinguished from an addition on the other side. Therefore
 //! nothing is removed, and nothing is written to the remote registry.
 
-use super::error::{FollowError, Result, isolate_failure};
-use super::follower::Follower;
+use super::error::{Result, SyncError, isolate_failure};
 use super::report::NAMES_MAX;
 use super::sync_state::FailureCategory;
+use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
 use client::{Client, Product};
-use domain::ai::copy::VersionCopy;
+use domain::ai::copy::ExportedAiVersion;
 use domain::ai::resource::{Kind, State};
-use domain::kinds::Copier;
+use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
 use migration::skipped;
 
@@ -19,11 +19,14 @@ use migration::skipped;
 const NOT_COPIED_FROM_NACOS: &str =
     "gray versions, config history, service settings: use `rnacos import` to copy them";
 
-impl Follower {
+impl SyncWorker {
     /// Compares prompts and skills once.
     pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
-        let namespaces = self.memory().namespaces.clone();
-        let (mut failures, mut left) = (Vec::new(), vec![skipped::of_cluster(Copier::Follow)]);
+        let namespaces = self.lock_sync_state().namespaces.clone();
+        let (mut failures, mut left) = (
+            Vec::new(),
+            vec![skipped::skipped_cluster_data(CopyOperation::Follow)],
+        );
         for namespace in &namespaces {
             for kind in Kind::ALL {
                 let compared = self
@@ -37,11 +40,18 @@ impl Follower {
             if product != Product::Own {
                 continue;
             }
-            let named = skipped::of_namespace(client, namespace.as_public_str(), Copier::Follow, &[]).await;
+            let named = skipped::skipped_namespace_data(
+                client,
+                namespace.as_public_str(),
+                CopyOperation::Follow,
+                &[],
+            )
+            .await;
             left.extend(named?);
             left.truncate(NAMES_MAX);
         }
-        self.memory().set_failures(FailureCategory::Resources, failures);
+        self.lock_sync_state()
+            .set_failures(FailureCategory::Resources, failures);
         let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS.to_owned());
         self.report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
         Ok(())
@@ -70,7 +80,7 @@ impl Follower {
             let theirs = client.resource_versions(kind, id, &name).await?;
             let here = ours.remove(name.as_str()).unwrap_or_default();
             let is_there = |version: &str| theirs.iter().any(|copy| copy.version == version);
-            let extra = here.online().filter(|stored| !is_there(&stored.version));
+            let extra = here.online_versions().filter(|stored| !is_there(&stored.version));
             only_here.extend(extra.map(|stored| format!("{name} {}", stored.version)));
             for copy in theirs.into_iter().filter(|copy| copy.state != State::Draft) {
                 let what = copy.to_string();
@@ -94,19 +104,19 @@ impl Follower {
 
     /// Adds a version locally. In a read-only synced namespace, also updates the state, labels and settings of an
     /// existing version. Content is never replaced, because no history would keep it.
-    async fn copy_version(&self, client: &mut Client, mut copy: VersionCopy) -> Result<()> {
+    async fn copy_version(&self, client: &mut Client, mut copy: ExportedAiVersion) -> Result<()> {
         let (resources, overwrites) = (&self.parts.resources, self.task.is_read_only);
-        match resources.differences(&copy, copy.md5)? {
+        match resources.differing_fields(&copy, copy.md5)? {
             Some(differences) if differences.is_empty() => return Ok(()),
             Some(differences) if !overwrites || differences.contains(&"content") => {
                 let why = format!("the local copy differs: {}", differences.join(", "));
-                return Err(FollowError::NeedsOperator(why));
+                return Err(SyncError::NeedsOperator(why));
             }
             _ => {}
         }
         copy.content = client.resource_content(&copy).await?;
         let taken = resources
-            .import_version(copy, overwrites, &Caller::follower())
+            .import_version(copy, overwrites, &Caller::registry_sync())
             .await;
         Ok(taken.map(drop)?)
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::error::Result;
-use super::follower::Follower;
+use super::worker::SyncWorker;
 use client::{Client, ClientError, FullInstance, Product};
 use domain::follow::{InstanceOrigin, Registered, RemoteInstance, RemoteService};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -12,11 +12,11 @@ use domain::naming::{Instance, LocalInstances};
 
 /// Metadata key that marks an instance as synced to the remote registry. Its value is the ID of the cluster that synced
 /// it.
-pub(super) const COPY_MARKER_KEY: &str = "rnacos.follow";
+pub(super) const SYNC_MARKER_METADATA_KEY: &str = "rnacos.follow";
 /// Number of services that are read under one lock of the registry.
 const READ_BATCH_SIZE: usize = 16;
 
-impl Follower {
+impl SyncWorker {
     /// All services that the remote registry lists in a namespace.
     pub(super) async fn list_remote_services(
         &self,
@@ -55,7 +55,7 @@ impl Follower {
             let key = (id.as_public_str(), service.group(), service.name());
             read.push(match client.all_service_instances(key, product).await {
                 Err(ClientError::Refused(why)) => {
-                    self.memory().set_service_failure(service, Some(why));
+                    self.lock_sync_state().set_service_failure(service, Some(why));
                     None
                 }
                 listed => Some(self.partition_by_kind(client, service, listed?).await?),
@@ -74,12 +74,12 @@ impl Follower {
         let mut there = RemoteService::default();
         let Some(first) = listed.first().filter(|_| service.is_storable()) else {
             // An empty service may later be used for the other kind of instance.
-            self.memory().kinds.remove(service);
+            self.lock_sync_state().kinds.remove(service);
             return Ok(there);
         };
         let known = first
             .ephemeral
-            .or_else(|| self.memory().kinds.get(service).copied());
+            .or_else(|| self.lock_sync_state().kinds.get(service).copied());
         let is_ephemeral = match known {
             Some(is_ephemeral) => is_ephemeral,
             None => {
@@ -88,17 +88,17 @@ impl Follower {
                     // The service has been deleted in the meantime.
                     return Ok(there);
                 };
-                self.memory().kinds.insert(service.clone(), is_ephemeral);
+                self.lock_sync_state().kinds.insert(service.clone(), is_ephemeral);
                 is_ephemeral
             }
         };
         for one in listed {
-            let endpoint = endpoint_of(&one);
+            let endpoint = instance_endpoint(&one);
             if endpoint.ip.is_empty() || endpoint.ip.contains('\0') {
                 continue;
             }
             let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
-            let (registered, made) = self.read(one);
+            let (registered, made) = self.parse_remote_instance(one);
             match is_ephemeral {
                 true => there.ephemeral.push(RemoteInstance {
                     endpoint,
@@ -116,13 +116,13 @@ impl Follower {
     }
 
     /// Returns a remote instance without the sync marker in its metadata, and its origin.
-    pub(super) fn read(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
+    pub(super) fn parse_remote_instance(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
-        let made = match metadata.remove(COPY_MARKER_KEY) {
+        let made = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
             _ if instance.is_copy => InstanceOrigin::ByAnother,
             None => InstanceOrigin::ByApplication,
             Some(ended) if ended.is_empty() => InstanceOrigin::ByApplication,
-            Some(cluster) if cluster == self.cluster() => InstanceOrigin::ByUs,
+            Some(cluster) if cluster == self.cluster_id() => InstanceOrigin::ByUs,
             Some(_) => InstanceOrigin::ByAnother,
         };
         let content = Instance {
@@ -142,7 +142,7 @@ impl Follower {
     }
 
     /// The local state of these services, including the owners of their instances.
-    pub(super) fn sides_of<'a>(
+    pub(super) fn read_local_services<'a>(
         &self,
         names: impl IntoIterator<Item = &'a ServiceKey>,
     ) -> BTreeMap<ServiceKey, LocalInstances> {
@@ -181,26 +181,27 @@ impl Follower {
     }
 
     /// Adds the metadata that marks an instance as synced by this cluster.
-    pub(super) fn mark(&self, copy: &mut FullInstance) {
+    pub(super) fn add_sync_marker(&self, copy: &mut FullInstance) {
         copy.metadata
-            .insert(COPY_MARKER_KEY.to_owned(), self.cluster().to_owned());
+            .insert(SYNC_MARKER_METADATA_KEY.to_owned(), self.cluster_id().to_owned());
     }
 }
 
 /// Whether the metadata of a remote instance marks it as synced by the cluster with this ID.
-pub(super) fn has_mark(instance: &FullInstance, cluster: &str) -> bool {
+pub(super) fn has_sync_marker(instance: &FullInstance, cluster: &str) -> bool {
     instance
         .metadata
-        .get(COPY_MARKER_KEY)
+        .get(SYNC_MARKER_METADATA_KEY)
         .is_some_and(|made| made == cluster)
 }
 
 /// Replaces the sync marker in the metadata with one that shows that the synced instance was removed.
-pub(super) fn unmark(copy: &mut FullInstance) {
-    copy.metadata.insert(COPY_MARKER_KEY.to_owned(), String::new());
+pub(super) fn set_removed_marker(copy: &mut FullInstance) {
+    copy.metadata
+        .insert(SYNC_MARKER_METADATA_KEY.to_owned(), String::new());
 }
 
-pub(super) fn endpoint_of(instance: &FullInstance) -> Endpoint {
+pub(super) fn instance_endpoint(instance: &FullInstance) -> Endpoint {
     Endpoint::new(&instance.ip, instance.port, &instance.cluster)
 }
 

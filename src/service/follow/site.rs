@@ -6,19 +6,19 @@
 use http::Method;
 use serde::{Deserialize, Serialize};
 
-use super::error::{FollowError, Result};
-use super::{Follow, SyncTask};
+use super::error::{Result, SyncError};
+use super::{RegistrySync, SyncTask};
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 
-/// The route that returns [`Site`].
-const ROUTE: &str = "/v3/console/rnacos/follow/site";
+/// The route that returns [`SiteInfo`].
+const SITE_INFO_ROUTE: &str = "/v3/console/rnacos/follow/site";
 
 /// The information that a cluster provides to a cluster that copies from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct Site {
+pub struct SiteInfo {
     /// ID of the cluster.
     pub cluster_id: String,
     /// The cluster's namespaces that are read-only copies.
@@ -36,9 +36,9 @@ pub struct CopiedNamespace {
     pub from: String,
 }
 
-impl Follow {
+impl RegistrySync {
     /// Returns the site information of this cluster.
-    pub fn site(&self) -> Site {
+    pub fn site_info(&self) -> SiteInfo {
         let task = self.state.sync_task().filter(|task| task.is_read_only);
         let copies = task.iter().flat_map(|task| {
             task.namespaces.iter().map(|id| CopiedNamespace {
@@ -46,25 +46,27 @@ impl Follow {
                 from: task.address(),
             })
         });
-        Site {
+        SiteInfo {
             cluster_id: self.node.cluster_id().to_owned(),
             copies: copies.collect(),
         }
     }
 
     /// Address of the remote registry, which is shown to operators next to the instances synced from it.
-    pub fn address(&self) -> Option<String> {
+    pub fn remote_address(&self) -> Option<String> {
         self.state.sync_task().map(|task| task.address())
     }
 }
 
 /// Returns whether the registry at this address is the cluster `id` itself. Other registries do not have this route.
-pub(in crate::service) async fn is_cluster(client: &mut Client, id: &str) -> bool {
+pub(in crate::service) async fn is_same_cluster(client: &mut Client, id: &str) -> bool {
     query_site(client).await.is_ok_and(|site| site.cluster_id == id)
 }
 
-async fn query_site(client: &mut Client) -> client::Result<Site> {
-    let answer = client.own(Method::GET, ROUTE, &[]).await?;
+async fn query_site(client: &mut Client) -> client::Result<SiteInfo> {
+    let answer = client
+        .request_extension(Method::GET, SITE_INFO_ROUTE, &[])
+        .await?;
     serde_json::from_value(answer).map_err(|error| ClientError::Refused(error.to_string()))
 }
 
@@ -72,8 +74,8 @@ async fn query_site(client: &mut Client) -> client::Result<Site> {
 ///
 /// # Errors
 /// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.
-pub(super) async fn check(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
-    let wrong = |why: String| Err(FollowError::NeedsOperator(why));
+pub(super) async fn check_source_site(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
+    let wrong = |why: String| Err(SyncError::NeedsOperator(why));
     if task.namespaces.is_empty() {
         return wrong("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
@@ -81,16 +83,16 @@ pub(super) async fn check(client: &mut Client, task: &SyncTask, id: &str) -> Res
     let site = query_site(client).await.map_err(|error| {
         let why = format!("cannot replicate from {from} as a remote site: {error}");
         match error {
-            ClientError::Unreachable(_) => FollowError::Silent(why),
-            ClientError::NotAllowed(_) => FollowError::NeedsOperator(why),
-            _ => FollowError::TryAgain(why),
+            ClientError::Unreachable(_) => SyncError::Silent(why),
+            ClientError::NotAllowed(_) => SyncError::NeedsOperator(why),
+            _ => SyncError::TryAgain(why),
         }
     })?;
     if site.cluster_id == id {
         return wrong(format!("{from} is an address of this cluster"));
     }
     let copied = site.copies.iter();
-    let mut copied = copied.filter(|copied| task.covers(&NamespaceId::new(&copied.namespace_id)));
+    let mut copied = copied.filter(|copied| task.includes_namespace(&NamespaceId::new(&copied.namespace_id)));
     match copied.next() {
         None => Ok(site.cluster_id.clone()),
         Some(CopiedNamespace {

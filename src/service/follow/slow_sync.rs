@@ -7,34 +7,34 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::error::{Result, isolate_failure};
-use super::follower::Follower;
 use super::gray_versions::LocalGrayVersion;
-use super::pool::Pool;
+use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
+use super::worker::SyncWorker;
 use engine::clock;
 
 /// Minimum delay between two passes.
-const PAUSE: Duration = Duration::from_secs(10);
+const PASS_DELAY_MIN: Duration = Duration::from_secs(10);
 /// Maximum delay, unless a pass takes longer.
-const PAUSE_MAX: Duration = Duration::from_mins(1);
+const PASS_DELAY_MAX: Duration = Duration::from_mins(1);
 /// Within these bounds, the delay is this multiple of the duration of the previous pass.
-const PAUSE_FACTOR: u32 = 9;
+const PASS_DELAY_FACTOR: u32 = 9;
 
-impl Follower {
+impl SyncWorker {
     /// Runs the slow sync until the future is dropped.
     pub(super) async fn run_slow_sync(&self) {
-        let (mut pool, mut equal_variants) = (Pool::default(), HashSet::new());
+        let (mut pool, mut equal_variants) = (RemoteClientPool::default(), HashSet::new());
         loop {
-            let began = clock::now();
+            let started = clock::now();
             let pause = match self.slow_sync_pass(&mut pool, &mut equal_variants).await {
-                Ok(()) => (began.elapsed() * PAUSE_FACTOR)
-                    .clamp(PAUSE, PAUSE_MAX)
-                    .max(began.elapsed()),
+                Ok(()) => (started.elapsed() * PASS_DELAY_FACTOR)
+                    .clamp(PASS_DELAY_MIN, PASS_DELAY_MAX)
+                    .max(started.elapsed()),
                 Err(error) => {
                     // The other loops report an unresponsive registry.
                     tracing::debug!(%error, "failed to compare gray versions, prompts and skills; will retry");
                     pool.handle_error(&error);
-                    PAUSE
+                    PASS_DELAY_MIN
                 }
             };
             sleep(pause).await;
@@ -43,17 +43,17 @@ impl Follower {
 
     async fn slow_sync_pass(
         &self,
-        pool: &mut Pool,
+        pool: &mut RemoteClientPool,
         equal_variants: &mut HashSet<LocalGrayVersion>,
     ) -> Result<()> {
         pool.connect(&self.task).await?;
-        let (product, client) = (pool.product, pool.first()?);
+        let (product, client) = (pool.product, pool.primary_client()?);
         self.verify_claim(client).await?;
-        self.namespaces(client).await?;
+        self.sync_namespaces(client).await?;
         self.find_implicit_namespaces(client).await?;
         if let Err(error) = isolate_failure(self.compare_gray_versions(client, equal_variants).await)? {
             let failure = format!("gray versions of configs: {error}");
-            self.memory()
+            self.lock_sync_state()
                 .set_failures(FailureCategory::Variants, vec![failure]);
         }
         if self.task.is_read_only {

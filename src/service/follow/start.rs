@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use super::preview::{Preview, preview};
-use super::{Follow, FollowerParts, Report, SyncEdit, SyncTask, claim, is_cluster, pool, site};
+use super::{
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, claim, is_same_cluster, pool, site,
+};
 use crate::service::base::caller::Caller;
 use client::Client;
-use domain::follow::{FollowRejection, address_to_store};
+use domain::follow::{SyncEditRejection, address_to_store};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
@@ -19,13 +21,13 @@ pub struct SyncOptions {
     pub ignores_base: bool,
 }
 
-impl FollowerParts {
-    /// Lists the initial writes that [`FollowerParts::begin`] would make, without making them.
+impl SyncDependencies {
+    /// Lists the initial writes that [`SyncDependencies::start_sync`] would make, without making them.
     ///
     /// # Errors
-    /// As [`FollowerParts::begin`].
+    /// As [`SyncDependencies::start_sync`].
     pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
-        self.follow.check(&mut task, options, true).await?;
+        self.follow.validate_task(&mut task, options, true).await?;
         Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
     }
 
@@ -34,13 +36,13 @@ impl FollowerParts {
     /// # Errors
     /// The remote registry does not respond or is synced by another cluster, or this cluster already syncs with a
     /// different registry; otherwise as for any write.
-    pub async fn begin(
+    pub async fn start_sync(
         self: Arc<Self>,
         mut task: SyncTask,
         options: SyncOptions,
         caller: &Caller,
     ) -> Result<()> {
-        self.follow.check(&mut task, options, true).await?;
+        self.follow.validate_task(&mut task, options, true).await?;
         if !task.is_read_only {
             let planned = Box::pin(preview(&self, &mut task, options.ignores_base)).await?;
             let (url, writes) = (task.public_url(), planned.there.len());
@@ -50,33 +52,33 @@ impl FollowerParts {
                 has_base = planned.has_base,
                 "planned the initial writes to the remote registry"
             );
-            self.follow.check(&mut task, options, false).await?;
+            self.follow.validate_task(&mut task, options, false).await?;
         }
-        self.follow.edit(SyncEdit::Begin(task), caller).await
+        self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
     }
 }
 
-impl Follow {
+impl RegistrySync {
     /// Validates and completes a task. Unless it is a dry run, this also writes this cluster's marker to the remote
     /// registry.
-    async fn check(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
+    async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
         self.log
-            .require(Feature::Sync, "syncing with another registry needs")?;
+            .require_feature(Feature::Sync, "syncing with another registry needs")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
-        if task.requires_level_4() {
+        if task.requires_feature_level_4() {
             let what = "syncing with multiple addresses or with decryption needs";
-            self.log.require(Feature::SyncOptions, what)?;
+            self.log.require_feature(Feature::SyncOptions, what)?;
         }
         // Nothing may be written to the remote registry if this cluster rejects the task.
         self.log.catch_up().await?;
-        let before = self.task()?;
+        let before = self.task_and_report()?;
         if let Some((before, _)) = &before {
             // The state machine compares full URLs, and version 0.3 may have stored this one with credentials.
             if before.public_url() == *task.url {
                 task.url.clone_from(&before.url);
             }
-            let replaced = before.check_replacement(task, self.state.has(Feature::SyncOptions));
+            let replaced = before.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
             replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&before.bases);
@@ -86,18 +88,18 @@ impl Follow {
         let mut known = moved.map(|(_, report)| self.stored_identity(task, &report));
         let mut is_moved = known.is_some();
         for url in task.urls() {
-            let mut client = pool::client(task, url)?;
+            let mut client = pool::new_remote_client(task, url)?;
             let found = self.query_identity(&mut client, task).await?;
             match known.as_deref() {
                 Some(known) if known == found || known.is_empty() => {}
-                Some(_) if is_moved => return Err(Error::Invalid(FollowRejection::Busy.to_string())),
+                Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
                 Some(_) => {
                     let why = format!("{url} is not a node of the same registry as the first address");
                     return Err(Error::Invalid(why));
                 }
                 None if task.is_read_only => known = Some(found),
-                None if is_dry_run => known = Some(self.may_claim(found, options.take_over)?),
-                None => known = Some(self.claim(&mut client, found, options.take_over).await?),
+                None if is_dry_run => known = Some(self.check_claimable(found, options.take_over)?),
+                None => known = Some(self.replace_claim(&mut client, found, options.take_over).await?),
             }
             is_moved = false;
         }
@@ -106,7 +108,7 @@ impl Follow {
 
     /// The identity of the remote registry: the cluster ID of another site, or else the marker that this cluster has
     /// written.
-    fn stored_identity(&self, task: &SyncTask, report: &Report) -> String {
+    fn stored_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
         match task.is_read_only {
             true => report.kept.site.clone(),
             false => self.node.cluster_id().to_owned(),
@@ -117,20 +119,20 @@ impl Follow {
     async fn query_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
         let own = self.node.cluster_id();
         if task.is_read_only {
-            let checked = site::check(client, task, own).await;
+            let checked = site::check_source_site(client, task, own).await;
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
-        if is_cluster(client, own).await {
+        if is_same_cluster(client, own).await {
             return Err(Error::Invalid(format!(
                 "{} is an address of this cluster",
                 task.address()
             )));
         }
-        Ok(claim::follower(client).await?.unwrap_or_default())
+        Ok(claim::claiming_cluster(client).await?.unwrap_or_default())
     }
 
     /// Returns `other`, the claim of another cluster on the remote registry, if this cluster may replace it.
-    fn may_claim(&self, other: String, take_over: bool) -> Result<String> {
+    fn check_claimable(&self, other: String, take_over: bool) -> Result<String> {
         if other.is_empty() || other == self.node.cluster_id() || take_over {
             return Ok(other);
         }
@@ -141,10 +143,10 @@ impl Follow {
     }
 
     /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
-    async fn claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
+    async fn replace_claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
-        if self.may_claim(other, take_over)? != own {
-            claim::claim(client, own).await?;
+        if self.check_claimable(other, take_over)? != own {
+            claim::claim_registry(client, own).await?;
         }
         Ok(own.to_owned())
     }

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use super::{Follow, SyncKey, SyncRecord};
-use crate::service::base::outcome::unreadable;
-use domain::follow::{BaseEntry, BaseMd5s, RegistryId};
+use super::{RegistrySync, SyncKey, SyncRecord};
+use crate::service::base::outcome::table_read_error;
+use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry};
 use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};
 
-impl Follow {
+impl RegistrySync {
     /// The complete sync base. The sync records of a running task count as the base for its registry. Blocks the
     /// thread.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn base(&self) -> Result<Vec<BaseEntry>> {
+    pub fn sync_base(&self) -> Result<Vec<SyncBaseEntry>> {
         let task = self
-            .task()?
+            .task_and_report()?
             .map(|(task, _)| task)
             .filter(|task| !task.is_read_only);
         let mut base = Vec::new();
@@ -25,26 +25,26 @@ impl Follow {
                 Some(task) if task.uses_record(&about, note) => task.registry_id(),
                 _ => note.registry(),
             };
-            let is_base = registry != RegistryId::FOLLOWED && !matches!(about, SyncKey::Copy(..));
+            let is_base = registry != RegistryId::CURRENT_SYNC_TASK && !matches!(about, SyncKey::Copy(..));
             if let Some(agreed) = note.base_md5s().filter(|_| is_base) {
-                base.push(BaseEntry {
+                base.push(SyncBaseEntry {
                     about,
                     agreed,
                     registry,
                 });
             }
         });
-        read.map_err(unreadable)?;
+        read.map_err(table_read_error)?;
         Ok(base)
     }
 
     /// Whether the feature level of the cluster supports storing a sync base.
-    pub fn stores_base(&self) -> bool {
-        self.state.has(Feature::SyncBase)
+    pub fn supports_sync_base(&self) -> bool {
+        self.state.has_feature(Feature::SyncBase)
     }
 
     /// The base entry of each of these items, for any registry.
-    pub(in crate::service) async fn bases_of(
+    pub(in crate::service) async fn base_entries(
         &self,
         subjects: Vec<Option<SyncKey>>,
     ) -> Result<Vec<Option<BaseMd5s>>> {
@@ -61,20 +61,21 @@ impl Follow {
         });
         read.await
             .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(unreadable)
+            .map_err(table_read_error)
     }
 
     /// Stores and removes sync base entries. Skips synced namespaces, whose records are written only by the sync.
     ///
     /// # Errors
     /// The feature level is below 5; otherwise as for any write.
-    pub async fn store_base(&self, mut entries: Vec<(SyncKey, Option<BaseEntry>)>) -> Result<()> {
-        self.log.require(Feature::SyncBase, "the sync base needs")?;
-        if let Some((task, _)) = self.task()? {
-            entries.retain(|(about, _)| !task.covers(&about.namespace_id()));
+    pub async fn store_base(&self, mut entries: Vec<(SyncKey, Option<SyncBaseEntry>)>) -> Result<()> {
+        self.log
+            .require_feature(Feature::SyncBase, "the sync base needs")?;
+        if let Some((task, _)) = self.task_and_report()? {
+            entries.retain(|(about, _)| !task.includes_namespace(&about.namespace_id()));
         }
-        let note = |entry: BaseEntry| SyncRecord::base(entry.agreed, entry.registry);
-        self.store_notes(
+        let note = |entry: SyncBaseEntry| SyncRecord::from_sync_base(entry.agreed, entry.registry);
+        self.store_sync_records(
             entries
                 .into_iter()
                 .map(|(about, entry)| (about, entry.map(note)))
@@ -87,9 +88,9 @@ impl Follow {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub async fn read_base(self: &Arc<Self>) -> Result<Vec<BaseEntry>> {
+    pub async fn read_base(self: &Arc<Self>) -> Result<Vec<SyncBaseEntry>> {
         let follow = Arc::clone(self);
-        let read = tokio::task::spawn_blocking(move || follow.base()).await;
+        let read = tokio::task::spawn_blocking(move || follow.sync_base()).await;
         read.map_err(|error| Error::Internal(error.to_string()))?
     }
 
@@ -97,7 +98,7 @@ impl Follow {
     /// entries would otherwise remain only under the old ID, with nothing linking them to the registry.
     ///
     /// # Errors
-    /// As [`Follow::store_base`].
+    /// As [`RegistrySync::store_base`].
     pub async fn merge_bases(self: &Arc<Self>, aliases: &[RegistryId], registry: RegistryId) -> Result<()> {
         let mut base = self.read_base().await?;
         base.retain(|entry| entry.registry != registry && aliases.contains(&entry.registry));
@@ -106,12 +107,12 @@ impl Follow {
         }
         let moved = base
             .into_iter()
-            .map(|entry| (entry.about.clone(), Some(BaseEntry { registry, ..entry })));
+            .map(|entry| (entry.about.clone(), Some(SyncBaseEntry { registry, ..entry })));
         self.store_base(moved.collect()).await
     }
 
     /// Stores sync records. Each keeps the conflict of the record that it replaces.
-    pub(super) async fn update_notes(
+    pub(super) async fn update_sync_records(
         &self,
         mut notes: Vec<(SyncKey, Option<SyncRecord>)>,
     ) -> super::error::Result<()> {
@@ -122,11 +123,11 @@ impl Follow {
         let notes = tokio::task::spawn_blocking(move || {
             for (about, note) in &mut notes {
                 if let Some(note @ SyncRecord::Agreed { .. }) = note {
-                    *note = note.with_conflict_from(state.sync_record(about)?);
+                    *note = note.preserve_conflict(state.sync_record(about)?);
                 }
             }
             Ok::<_, ReadError>(notes)
         });
-        Ok(self.store_notes(notes.await??).await?)
+        Ok(self.store_sync_records(notes.await??).await?)
     }
 }

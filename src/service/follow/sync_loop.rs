@@ -15,12 +15,12 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
 
 use super::error::Result;
-use super::follower::Follower;
 use super::pending::{LocalChanges, PendingNames};
-use super::pool::Pool;
+use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
-use super::relisting::{REMOVAL_RELIST_DELAY, RelistDelays, Relisting};
-use super::watch::{Watch, Watched};
+use super::relisting::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
+use super::watch::{RemoteWatch, WatchableKey};
+use super::worker::SyncWorker;
 use domain::model::NamespaceId;
 use engine::clock;
 
@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BATCH_DELAY: Duration = Duration::from_millis(30);
 
 /// What a comparison covers.
-pub(super) enum Scope<K> {
+pub(super) enum ComparisonScope<K> {
     /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
     Listed(u64),
     /// All resources that are currently known.
@@ -53,25 +53,25 @@ pub(super) struct PollResult<K> {
 
 /// The connections and state that a sync loop uses.
 pub(super) struct SyncContext<K> {
-    pub(super) follower: Arc<Follower>,
-    pub(super) pool: Pool,
-    pub(super) watch: Arc<Watch<K>>,
+    pub(super) follower: Arc<SyncWorker>,
+    pub(super) pool: RemoteClientPool,
+    pub(super) watch: Arc<RemoteWatch<K>>,
     /// The synced namespaces.
     pub(super) namespaces: Vec<NamespaceId>,
 }
 
-impl<K: Watched> SyncContext<K> {
-    pub(super) fn new(follower: Arc<Follower>) -> SyncContext<K> {
+impl<K: WatchableKey> SyncContext<K> {
+    pub(super) fn new(follower: Arc<SyncWorker>) -> SyncContext<K> {
         SyncContext {
             follower,
-            pool: Pool::default(),
+            pool: RemoteClientPool::default(),
             watch: Arc::default(),
             namespaces: Vec::new(),
         }
     }
 
     /// Reuses the connections and namespaces for the other kind of resource.
-    pub(super) fn for_other_kind<L: Watched>(self) -> SyncContext<L> {
+    pub(super) fn for_other_kind<L: WatchableKey>(self) -> SyncContext<L> {
         SyncContext {
             pool: self.pool,
             namespaces: self.namespaces,
@@ -83,7 +83,7 @@ impl<K: Watched> SyncContext<K> {
 /// A kind of resource that is synced. A value of this type is the known remote state of those resources.
 pub(super) trait SyncedKind: Sized + Send {
     /// The name of one resource.
-    type Key: Watched;
+    type Key: WatchableKey;
     /// The section of the report for this kind.
     const PART: SyncLoopKind;
     /// Intervals between full listings when there are no notifications.
@@ -96,7 +96,7 @@ pub(super) trait SyncedKind: Sized + Send {
     /// Reads full listings.
     fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
     /// Subscribes to notifications for all resources.
-    fn watch_all(&self, watch: &Watch<Self::Key>);
+    fn watch_all(&self, watch: &RemoteWatch<Self::Key>);
     /// Resolves notifications to the names that they refer to.
     fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
     /// The names on which a newer listing disagrees. They are read again, because the listing may be older than an
@@ -117,38 +117,38 @@ pub(super) trait SyncedKind: Sized + Send {
     fn compare(
         &mut self,
         tools: &mut SyncContext<Self::Key>,
-        scope: Scope<Self::Key>,
+        scope: ComparisonScope<Self::Key>,
     ) -> impl Future<Output = Result<()>> + Send;
 }
 
 /// Syncs both sides until the future is dropped. `confirmed` is the number of removals that an operator has confirmed.
-pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<Follower>, mut confirmed: u64) {
+pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut confirmed: u64) {
     let mut tools = SyncContext::new(follower);
     let mut watching = JoinSet::new();
     watching.spawn(Arc::clone(&tools.watch).run(tools.follower.task.clone()));
     loop {
-        if let Err(error) = round::<S>(&mut tools, &mut confirmed).await {
+        if let Err(error) = run_sync_round::<S>(&mut tools, &mut confirmed).await {
             tools.follower.record_failure(S::PART, &error);
             tools.pool.handle_error(&error);
-            tools.watch.break_contact();
+            tools.watch.advance_connection_epoch();
             sleep(error.backoff()).await;
         }
     }
 }
 
 /// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
-async fn round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
+async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
     let follower = Arc::clone(&tools.follower);
     let client = tools.pool.connect(&follower.task).await?;
     follower.verify_claim(client).await?;
-    tools.namespaces = follower.namespaces(client).await?;
-    let (began, began_ms) = (clock::now(), clock::wall_ms());
+    tools.namespaces = follower.sync_namespaces(client).await?;
+    let (started, began_ms) = (clock::now(), clock::wall_ms());
     let mut subject = S::list(tools).await?;
-    let took = began.elapsed();
+    let took = started.elapsed();
     subject.watch_all(&tools.watch);
     // A confirmation does not cover later removals.
     subject
-        .compare(tools, Scope::Listed(std::mem::take(confirmed)))
+        .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
     follower.record_comparison(S::PART, began_ms);
     let for_lists = SyncContext {
@@ -157,7 +157,7 @@ async fn round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u
         watch: Arc::clone(&tools.watch),
         namespaces: tools.namespaces.clone(),
     };
-    let (relisting, (lists, newer)) = (Relisting::default(), mpsc::channel(1));
+    let (relisting, (lists, newer)) = (RelistSchedule::default(), mpsc::channel(1));
     tokio::select! {
         ended = Box::pin(sync_incrementally(&mut subject, tools, newer, &relisting)) => ended,
         ended = Box::pin(relist_periodically::<S>(for_lists, lists, took, &relisting)) => ended.map(|never| match never {}),
@@ -169,15 +169,15 @@ async fn relist_periodically<S: SyncedKind>(
     mut tools: SyncContext<S::Key>,
     lists: Sender<Result<S>>,
     mut took: Duration,
-    relisting: &Relisting,
+    relisting: &RelistSchedule,
 ) -> Result<Infallible> {
     loop {
         relisting
             .wait_until_due(took, S::PAUSES, tools.watch.is_connected())
             .await;
-        let began = clock::now();
+        let started = clock::now();
         let listed = S::list(&mut tools).await;
-        took = began.elapsed();
+        took = started.elapsed();
         // The receiver lives as long as this future.
         drop(lists.send(listed).await);
     }
@@ -188,7 +188,7 @@ async fn sync_incrementally<S: SyncedKind>(
     subject: &mut S,
     tools: &mut SyncContext<S::Key>,
     mut lists: Receiver<Result<S>>,
-    relisting: &Relisting,
+    relisting: &RelistSchedule,
 ) -> Result<()> {
     let (follower, watch) = (Arc::clone(&tools.follower), Arc::clone(&tools.watch));
     let here = S::local_changes(&follower.parts.follow.changes);
@@ -196,11 +196,11 @@ async fn sync_incrementally<S: SyncedKind>(
     loop {
         let newer = tokio::select! {
             Some(newer) = lists.recv() => Some(newer?),
-            () = here.changed() => None,
-            () = watch.pending.changed() => None,
+            () = here.wait_for_change() => None,
+            () = watch.pending.wait_for_change() => None,
             () = sleep_until(next_poll) => None,
         };
-        let mut scope = here.take().map_or(Scope::All, Scope::Changed);
+        let mut scope = here.take().map_or(ComparisonScope::All, ComparisonScope::Changed);
         let mut changed = match watch.pending.take() {
             Some(noticed) => subject.resolve_notified(noticed, &tools.namespaces),
             None => {
@@ -211,13 +211,13 @@ async fn sync_incrementally<S: SyncedKind>(
         };
         if let Some(newer) = newer {
             changed.extend(subject.differences(newer));
-            (scope, listed) = (Scope::Listed(0), clock::now());
+            (scope, listed) = (ComparisonScope::Listed(0), clock::now());
         }
         let mut due = Vec::new();
         if clock::now() >= next_poll {
-            let client = tools.pool.first()?;
+            let client = tools.pool.primary_client()?;
             follower.verify_claim(client).await?;
-            if follower.namespaces(client).await? != tools.namespaces {
+            if follower.sync_namespaces(client).await? != tools.namespaces {
                 return Ok(());
             }
             let polled = subject.poll(tools).await?;
@@ -235,13 +235,13 @@ async fn sync_incrementally<S: SyncedKind>(
         subject.read(tools, &changed).await?;
         if follower.task.is_read_only && !changed.is_empty() {
             // The data that was just read may come from a site that has just been restored, so verify its identity.
-            follower.verify_claim(tools.pool.first()?).await?;
+            follower.verify_claim(tools.pool.primary_client()?).await?;
         }
-        if let Scope::Changed(names) = &mut scope {
+        if let ComparisonScope::Changed(names) = &mut scope {
             names.extend(changed.into_iter().chain(due));
         }
-        let is_up_to_date = matches!(scope, Scope::Listed(_)) || watch.is_connected();
-        if !matches!(&scope, Scope::Changed(none) if none.is_empty()) {
+        let is_up_to_date = matches!(scope, ComparisonScope::Listed(_)) || watch.is_connected();
+        if !matches!(&scope, ComparisonScope::Changed(none) if none.is_empty()) {
             subject.compare(tools, scope).await?;
             sleep(BATCH_DELAY).await;
         }
@@ -252,7 +252,7 @@ async fn sync_incrementally<S: SyncedKind>(
     }
 }
 
-impl Follower {
+impl SyncWorker {
     /// Records that a full comparison was made as of `at_ms`, as Unix time in milliseconds.
     fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
         self.record_progress(part);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::error::FollowError;
-use super::keys::{path, service_path};
+use super::error::SyncError;
+use super::keys::{config_path, service_path};
 use domain::follow::{BaseMd5s, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
@@ -34,7 +34,7 @@ pub(super) enum FailureCategory {
 
 /// Why a config could not be copied.
 #[derive(Debug)]
-struct Failure {
+struct ConfigCopyFailure {
     /// The MD5s of both sides at the time of the failure.
     pair: Md5Pair,
     why: String,
@@ -62,7 +62,7 @@ pub(super) struct SyncState {
     pub(super) persistent_removals: BothSides<RemovalGuard<(ServiceKey, Endpoint)>>,
     /// Pending removals of instances that were synced from the remote registry.
     pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,
-    config_failures: HashMap<ConfigKey, Failure>,
+    config_failures: HashMap<ConfigKey, ConfigCopyFailure>,
     service_failures: HashMap<ServiceKey, String>,
     other_failures: BTreeMap<FailureCategory, Vec<String>>,
 }
@@ -75,7 +75,7 @@ pub(super) struct BothSides<T> {
 }
 
 impl<T> BothSides<T> {
-    pub(super) fn of(&mut self, side: Side) -> &mut T {
+    pub(super) fn side_mut(&mut self, side: Side) -> &mut T {
         match side {
             Side::Theirs => &mut self.theirs,
             Side::Ours => &mut self.ours,
@@ -85,7 +85,7 @@ impl<T> BothSides<T> {
 
 impl SyncState {
     /// Restores a sync record from the replicated state.
-    pub(super) fn restore(&mut self, about: SyncKey, note: SyncRecord) {
+    pub(super) fn restore_record(&mut self, about: SyncKey, note: SyncRecord) {
         let (service, target, endpoint) = match (about, note) {
             (SyncKey::Config(key), SyncRecord::Agreed { agreed, .. }) => {
                 self.configs.insert(key, agreed);
@@ -106,7 +106,7 @@ impl SyncState {
     }
 
     /// Number of configs that are equal on both sides.
-    pub(super) fn equal_configs(&self) -> u64 {
+    pub(super) fn equal_config_count(&self) -> u64 {
         let waiting = self.pending_config_removals().count();
         let failed = self.failed_configs().filter(|key| self.configs.contains_key(key));
         self.configs.len().saturating_sub(waiting + failed.count()) as u64
@@ -115,7 +115,7 @@ impl SyncState {
     /// Configs with a pending removal.
     pub(super) fn pending_config_removals(&self) -> impl Iterator<Item = ConfigKey> {
         let BothSides { theirs, ours } = &self.config_removals;
-        theirs.waiting().chain(ours.waiting()).cloned()
+        theirs.pending_removals().chain(ours.pending_removals()).cloned()
     }
 
     /// Configs that could not be copied.
@@ -124,7 +124,7 @@ impl SyncState {
     }
 
     /// The instances that were synced to the remote registry.
-    pub(super) fn remote_copies(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
+    pub(super) fn instances_synced_to_remote(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         self.services.iter().flat_map(|(service, known)| {
             let copies = known.remote_copies();
             copies.map(|endpoint| (service.clone(), endpoint.clone()))
@@ -132,18 +132,18 @@ impl SyncState {
     }
 
     /// Whether copying a config failed recently and neither side has changed since.
-    pub(super) fn has_just_failed(&self, key: &ConfigKey, pair: Md5Pair) -> bool {
+    pub(super) fn is_in_retry_backoff(&self, key: &ConfigKey, pair: Md5Pair) -> bool {
         let failure = self.config_failures.get(key);
         failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.pause)
     }
 
     /// Records why a config could not be copied.
-    pub(super) fn config_failed(&mut self, key: ConfigKey, pair: Md5Pair, error: &FollowError) {
+    pub(super) fn record_config_failure(&mut self, key: ConfigKey, pair: Md5Pair, error: &SyncError) {
         let before = self
             .config_failures
             .get(&key)
             .filter(|before| before.pair == pair);
-        let failure = Failure {
+        let failure = ConfigCopyFailure {
             pair,
             why: error.to_string(),
             at: clock::now(),
@@ -155,7 +155,7 @@ impl SyncState {
     }
 
     /// Records that a config is fully synced.
-    pub(super) fn config_done(&mut self, key: &ConfigKey) {
+    pub(super) fn record_config_synced(&mut self, key: &ConfigKey) {
         if !self.config_failures.is_empty() {
             self.config_failures.remove(key);
         }
@@ -181,7 +181,7 @@ impl SyncState {
     /// The failures, for operators.
     pub(super) fn failures(&self, most: usize) -> Vec<String> {
         let configs = self.config_failures.iter();
-        let configs = configs.map(|(key, failure)| format!("config {}: {}", path(key), failure.why));
+        let configs = configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.why));
         let services = self.service_failures.iter();
         let services = services.map(|(service, why)| format!("service {}: {why}", service_path(service)));
         let all = configs

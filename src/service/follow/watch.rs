@@ -13,15 +13,18 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::error::{FollowError, Result};
+use super::error::{Result, SyncError};
 use super::pending::PendingNames;
-use super::pool::{Pool, WORKERS};
-use client::{ChangeNotification, Client, ClientError, ConfigName, FOLLOWER, Module, Product, RequestSender};
+use super::pool::{RemoteClientPool, WORKERS};
+use client::{
+    ChangeNotification, Client, ClientError, ConfigName, ConnectionModule, Product, RequestSender,
+    SYNC_CLIENT_VERSION,
+};
 use domain::follow::SyncTask;
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 
 /// Maximum number of names per connection. Servers enforce per-client limits.
-const NAMES_MAX: usize = 50_000;
+const NAMES_PER_CONNECTION_MAX: usize = 50_000;
 /// Number of names that are subscribed in one batch.
 const SUBSCRIBE_BATCH_SIZE: usize = 1_000;
 /// Minimum delay before reconnecting after a connection has closed or failed.
@@ -36,9 +39,9 @@ pub(super) const SYNC_MARKER_SERVICE: (&str, &str, &str) =
 type WatchRequest<K> = (K, Option<Md5>);
 
 /// A config or service name that can be watched for notifications.
-pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
+pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
     /// The SDK module that its connections report.
-    const MODULE: Module;
+    const MODULE: ConnectionModule;
 
     /// The name that a notification is about. Notifications about services do not contain the namespace.
     fn from_notification(news: ChangeNotification) -> Option<Self>;
@@ -51,7 +54,7 @@ pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
 
 /// The notifications about names of one kind.
 #[derive(Debug)]
-pub(super) struct Watch<K> {
+pub(super) struct RemoteWatch<K> {
     /// Remote changes. The set is incomplete after a connection has closed; all names must then be subscribed again.
     pub(super) pending: PendingNames<K>,
     wishes: Mutex<HashMap<K, Option<Md5>>>,
@@ -61,9 +64,9 @@ pub(super) struct Watch<K> {
     breaks: AtomicU64,
 }
 
-impl<K> Default for Watch<K> {
-    fn default() -> Watch<K> {
-        Watch {
+impl<K> Default for RemoteWatch<K> {
+    fn default() -> RemoteWatch<K> {
+        RemoteWatch {
             pending: PendingNames::default(),
             wishes: Mutex::default(),
             wished: Notify::new(),
@@ -82,7 +85,7 @@ struct Connections<K> {
     receivers: JoinSet<ClientError>,
 }
 
-impl<K: Watched> Watch<K> {
+impl<K: WatchableKey> RemoteWatch<K> {
     /// Requests notifications for these names. For a config, also reports the version that was read, because some
     /// servers repeat a notification until then.
     pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
@@ -101,23 +104,23 @@ impl<K: Watched> Watch<K> {
 
     /// Returns the connection epoch, which changes when the remote registry may have restarted; `None` if a restart
     /// would go unnoticed. Nacos 1 has no gRPC, but it is polled every second and takes much longer to start.
-    pub(super) fn contact(&self, product: Product) -> Option<u64> {
+    pub(super) fn connection_epoch(&self, product: Product) -> Option<u64> {
         let breaks = self.breaks.load(Ordering::Acquire);
         (self.is_connected() || product == Product::Nacos1).then_some(breaks)
     }
 
     /// Records that the remote registry may have restarted.
-    pub(super) fn break_contact(&self) {
+    pub(super) fn advance_connection_epoch(&self) {
         self.breaks.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Maintains the connections until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, task: SyncTask) {
-        let (mut pool, mut is_logged) = (Pool::default(), false);
+        let (mut pool, mut is_logged) = (RemoteClientPool::default(), false);
         loop {
-            let Err(error) = self.serve(&mut pool, &task).await;
+            let Err(error) = self.maintain_connections(&mut pool, &task).await;
             if self.is_connected.swap(false, Ordering::AcqRel) {
-                self.break_contact();
+                self.advance_connection_epoch();
                 is_logged = false;
             }
             if !std::mem::replace(&mut is_logged, true) {
@@ -130,7 +133,11 @@ impl<K: Watched> Watch<K> {
         }
     }
 
-    async fn serve(self: &Arc<Self>, pool: &mut Pool, task: &SyncTask) -> Result<Infallible> {
+    async fn maintain_connections(
+        self: &Arc<Self>,
+        pool: &mut RemoteClientPool,
+        task: &SyncTask,
+    ) -> Result<Infallible> {
         let client = pool.connect(task).await?;
         let mut connections = Connections {
             askers: Vec::new(),
@@ -157,15 +164,17 @@ impl<K: Watched> Watch<K> {
             }
             tokio::select! {
                 () = self.wished.notified() => {}
-                Some(ended) = connections.receivers.join_next() => return Err(FollowError::from(ended?)),
+                Some(ended) = connections.receivers.join_next() => return Err(SyncError::from(ended?)),
             }
         }
     }
 
     async fn connect(self: &Arc<Self>, client: &mut Client, connections: &mut Connections<K>) -> Result<()> {
-        let mut listening = client.listen_as(FOLLOWER, K::MODULE).await?;
+        let mut listening = client
+            .open_named_watch_connection(SYNC_CLIENT_VERSION, K::MODULE)
+            .await?;
         let mut asker = listening.request_sender();
-        if K::MODULE == Module::Naming
+        if K::MODULE == ConnectionModule::Naming
             && let Err(error) = asker.watch_service(SYNC_MARKER_SERVICE).await
         {
             let ClientError::NotAllowed(_) = error else {
@@ -203,7 +212,7 @@ impl<K: Watched> Watch<K> {
                     if connections
                         .askers
                         .last()
-                        .is_none_or(|(_, names)| *names >= NAMES_MAX)
+                        .is_none_or(|(_, names)| *names >= NAMES_PER_CONNECTION_MAX)
                     {
                         self.connect(client, connections).await?;
                     }
@@ -237,16 +246,16 @@ impl<K: Watched> Watch<K> {
     }
 }
 
-fn key_of(name: &ConfigName) -> ConfigKey {
+fn to_config_key(name: &ConfigName) -> ConfigKey {
     ConfigKey::new(&NamespaceId::new(&name.namespace), &name.group, &name.data_id)
 }
 
-impl Watched for ConfigKey {
-    const MODULE: Module = Module::Config;
+impl WatchableKey for ConfigKey {
+    const MODULE: ConnectionModule = ConnectionModule::Config;
 
     fn from_notification(news: ChangeNotification) -> Option<ConfigKey> {
         match news {
-            ChangeNotification::Config(name) => Some(key_of(&name)),
+            ChangeNotification::Config(name) => Some(to_config_key(&name)),
             ChangeNotification::Service { .. } => None,
         }
     }
@@ -261,12 +270,17 @@ impl Watched for ConfigKey {
         for ((key, _), md5) in wishes.iter().zip(&md5s) {
             asked.push(((key.namespace(), key.group(), key.data_id()), md5.as_str()));
         }
-        Ok(asker.watch_configs(&asked).await?.iter().map(key_of).collect())
+        Ok(asker
+            .watch_configs(&asked)
+            .await?
+            .iter()
+            .map(to_config_key)
+            .collect())
     }
 }
 
-impl Watched for ServiceKey {
-    const MODULE: Module = Module::Naming;
+impl WatchableKey for ServiceKey {
+    const MODULE: ConnectionModule = ConnectionModule::Naming;
 
     fn from_notification(news: ChangeNotification) -> Option<ServiceKey> {
         match news {

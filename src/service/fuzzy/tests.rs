@@ -1,10 +1,10 @@
 //! Pushes to a client that watches patterns, step by step.
 
 use super::*;
-use crate::service::base::freshness::Freshness;
+use crate::service::base::freshness::ReadIndexBatcher;
 use domain::model::{ConfigKey, NamespaceId};
 
-const ALL: &str = "public>>g>>*";
+const MATCH_ALL_PATTERN: &str = "public>>g>>*";
 
 fn key(name: &str) -> ConfigKey {
     ConfigKey::new(&NamespaceId::default(), "g", name)
@@ -16,29 +16,29 @@ fn keys(names: &[&str]) -> BTreeSet<ConfigKey> {
 
 fn pattern_request(known: &[&str], initializing: bool) -> PatternWatchRequest<ConfigKey> {
     PatternWatchRequest {
-        pattern: FuzzyPattern::parse(ALL).expect("a pattern"),
+        pattern: FuzzyPattern::parse(MATCH_ALL_PATTERN).expect("a pattern"),
         known: keys(known),
         initializing,
-        asked: Freshness::default().now(),
+        asked: ReadIndexBatcher::default().now(),
     }
 }
 
 /// A push that was sent: its subject, its content, and the configs that it reports.
-type Sent = (FuzzySubject<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
+type SentPush = (FuzzySubject<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
 
 /// Sends everything that is due; `there` are the existing names.
-fn sent(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>) -> Vec<Sent> {
+fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>) -> Vec<SentPush> {
     let mut sent = Vec::new();
     while let Some((subject, _)) = teller.outbox.take() {
-        match teller.notice(&subject, |key| there.contains(key)) {
+        match teller.build_notice(&subject, |key| there.contains(key)) {
             Some((notice, notified)) => sent.push((subject, notice, notified)),
-            None => teller.outbox.drop_sent(&subject),
+            None => teller.outbox.cancel_sent_push(&subject),
         }
     }
     sent
 }
 
-fn ack(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>, push: Sent) {
+fn ack(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>, push: SentPush) {
     let ended = teller.on_push_result(&push.0, push.2, true, |key| there.contains(key));
     assert_eq!(ended, PushFailureAction::Rests);
 }
@@ -48,13 +48,13 @@ async fn diff_is_sent_in_batches_followed_by_finish() {
     let mut teller = FuzzyNotifier::default();
     let names: Vec<String> = (0..45).map(|n| format!("d{n:02}")).collect();
     let there: BTreeSet<_> = names.iter().map(|name| key(name)).collect();
-    teller.begin(
-        ALL.into(),
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&["d00", "gone"], true),
         &there,
         VisibilityFilter::everything(),
     );
-    let pushes = sent(&mut teller, &there);
+    let pushes = send_due_pushes(&mut teller, &there);
     let mut notified = BTreeMap::new();
     for (at, (_, notice, _)) in pushes.iter().enumerate() {
         let FuzzyNotice::Batch {
@@ -75,42 +75,56 @@ async fn diff_is_sent_in_batches_followed_by_finish() {
     assert_eq!(notified.get("d01+g+public"), Some(&true));
     assert!(!notified.contains_key("d00+g+public"), "it knows that one");
     for push in pushes {
-        assert_eq!(sent(&mut teller, &there), [], "not before all are acknowledged");
+        assert_eq!(
+            send_due_pushes(&mut teller, &there),
+            [],
+            "not before all are acknowledged"
+        );
         ack(&mut teller, &there, push);
     }
-    let finish = sent(&mut teller, &there);
+    let finish = send_due_pushes(&mut teller, &there);
     assert_eq!(finish.len(), 1);
-    assert_eq!(finish[0].1, FuzzyNotice::Finished { pattern: ALL.into() });
-    assert_eq!(teller.patterns[ALL].keys, there);
+    assert_eq!(
+        finish[0].1,
+        FuzzyNotice::Finished {
+            pattern: MATCH_ALL_PATTERN.into()
+        }
+    );
+    assert_eq!(teller.patterns[MATCH_ALL_PATTERN].keys, there);
 }
 
 #[tokio::test(start_paused = true)]
 async fn empty_diff_is_pushed_only_for_initial_watch() {
     let mut teller = FuzzyNotifier::default();
     let there = keys(&["a"]);
-    teller.begin(
-        ALL.into(),
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], false),
         &there,
         VisibilityFilter::everything(),
     );
-    assert_eq!(sent(&mut teller, &there), []);
-    teller.begin(
-        ALL.into(),
+    assert_eq!(send_due_pushes(&mut teller, &there), []);
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], true),
         &there,
         VisibilityFilter::everything(),
     );
-    let pushes = sent(&mut teller, &there);
-    assert_eq!(pushes[0].1, FuzzyNotice::Finished { pattern: ALL.into() });
+    let pushes = send_due_pushes(&mut teller, &there);
+    assert_eq!(
+        pushes[0].1,
+        FuzzyNotice::Finished {
+            pattern: MATCH_ALL_PATTERN.into()
+        }
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn changes_are_pushed_once_with_current_state() {
     let mut teller = FuzzyNotifier::default();
     let mut there = keys(&["a"]);
-    teller.begin(
-        ALL.into(),
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], false),
         &there,
         VisibilityFilter::everything(),
@@ -119,15 +133,15 @@ async fn changes_are_pushed_once_with_current_state() {
     teller.on_name_change(&key("b"), true);
     teller.on_name_change(&key("a"), true);
     teller.on_name_change(&ConfigKey::new(&NamespaceId::default(), "h", "x"), true);
-    let mut pushes = sent(&mut teller, &there);
+    let mut pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), true));
     assert_eq!(pushes.len(), 1);
     // The name is deleted while a push reports its creation. It is not known whether the client has received that push.
     there.remove(&key("b"));
     teller.on_name_change(&key("b"), false);
-    assert_eq!(sent(&mut teller, &there), []);
+    assert_eq!(send_due_pushes(&mut teller, &there), []);
     ack(&mut teller, &there, pushes.remove(0));
-    let mut pushes = sent(&mut teller, &there);
+    let mut pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), false));
     // A retried push reports the current state.
     let (subject, _, notified) = pushes.remove(0);
@@ -136,8 +150,10 @@ async fn changes_are_pushed_once_with_current_state() {
         PushFailureAction::Rests
     );
     there.insert(key("b"));
-    teller.outbox.wake(clock::now() + Duration::from_secs(2));
-    let pushes = sent(&mut teller, &there);
+    teller
+        .outbox
+        .release_due_retries(clock::now() + Duration::from_secs(2));
+    let pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), true));
 }
 
@@ -145,42 +161,49 @@ async fn changes_are_pushed_once_with_current_state() {
 async fn cancelled_or_replaced_watch_gets_no_more_pushes() {
     let mut teller = FuzzyNotifier::default();
     let there = keys(&["a"]);
-    teller.begin(
-        ALL.into(),
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&[], true),
         &there,
         VisibilityFilter::everything(),
     );
-    let old = sent(&mut teller, &there).remove(0);
-    teller.begin(
-        ALL.into(),
+    let old = send_due_pushes(&mut teller, &there).remove(0);
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&[], true),
         &there,
         VisibilityFilter::everything(),
     );
-    let new = sent(&mut teller, &there).remove(0);
+    let new = send_due_pushes(&mut teller, &there).remove(0);
     assert_ne!(old.0, new.0);
     ack(&mut teller, &there, old);
-    assert_eq!(sent(&mut teller, &there), [], "the new one is not complete");
+    assert_eq!(
+        send_due_pushes(&mut teller, &there),
+        [],
+        "the new one is not complete"
+    );
     teller.patterns.clear();
     ack(&mut teller, &there, new);
     teller.on_name_change(&key("b"), true);
-    assert_eq!(sent(&mut teller, &there), []);
+    assert_eq!(send_due_pushes(&mut teller, &there), []);
     assert!(teller.outbox.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn replaced_state_is_compared_with_known_names() {
     let mut teller = FuzzyNotifier::default();
-    teller.begin(
-        ALL.into(),
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
         pattern_request(&["a", "b"], false),
         &keys(&["a", "b"]),
         VisibilityFilter::everything(),
     );
     let there = keys(&["b", "c"]);
-    teller.compare(ALL, &there);
-    let notified: Vec<_> = sent(&mut teller, &there).into_iter().map(|push| push.1).collect();
+    teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
+    let notified: Vec<_> = send_due_pushes(&mut teller, &there)
+        .into_iter()
+        .map(|push| push.1)
+        .collect();
     let change = |name: &str, exists| FuzzyNotice::Change(format!("{name}+g+public"), exists);
     assert_eq!(notified, [change("a", false), change("c", true)]);
 }
@@ -190,17 +213,22 @@ async fn replaced_state_is_compared_with_known_names() {
 async fn unreadable_names_are_omitted_until_permitted() {
     let mut teller = FuzzyNotifier::default();
     let there = keys(&["a1", "a2", "b1"]);
-    let only = |pattern: &str| VisibilityFilter::matching(&format!("public:g:config/{pattern}"));
+    let only = |pattern: &str| VisibilityFilter::from_pattern(&format!("public:g:config/{pattern}"));
     let change = |name: &str, exists| FuzzyNotice::Change(format!("{name}+g+public"), exists);
     let notified = |teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>| {
         let mut notices = Vec::new();
-        for push in sent(teller, there) {
+        for push in send_due_pushes(teller, there) {
             notices.push(push.1.clone());
             ack(teller, there, push);
         }
         notices
     };
-    teller.begin(ALL.into(), pattern_request(&["a1"], false), &there, only("a*"));
+    teller.start_diff_sync(
+        MATCH_ALL_PATTERN.into(),
+        pattern_request(&["a1"], false),
+        &there,
+        only("a*"),
+    );
     let FuzzyNotice::Batch { contexts, .. } = notified(&mut teller, &there).remove(0) else {
         panic!("a batch is expected");
     };
@@ -208,15 +236,19 @@ async fn unreadable_names_are_omitted_until_permitted() {
     teller.on_name_change(&key("b1"), true);
     assert_eq!(notified(&mut teller, &there), []);
 
-    assert!(teller.set_visible(ALL, only("b*")).is_some());
-    teller.compare(ALL, &there);
+    assert!(teller.set_visible(MATCH_ALL_PATTERN, only("b*")).is_some());
+    teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
     assert_eq!(notified(&mut teller, &there), [change("b1", true)]);
     let there = keys(&["b1"]);
     teller.on_name_change(&key("a1"), false);
     assert_eq!(notified(&mut teller, &there), []);
 
-    assert!(teller.set_visible(ALL, VisibilityFilter::everything()).is_some());
-    teller.compare(ALL, &there);
+    assert!(
+        teller
+            .set_visible(MATCH_ALL_PATTERN, VisibilityFilter::everything())
+            .is_some()
+    );
+    teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
     assert_eq!(
         notified(&mut teller, &there),
         [change("a1", false), change("a2", false)]

@@ -6,10 +6,10 @@ use tokio::time::Instant;
 
 use super::super::services::Services;
 use super::READ_INDEX_BACKOFF;
-use crate::service::base::freshness::Moment;
+use crate::service::base::freshness::ReadPoint;
 use crate::service::config::listen::ConfigStateSource;
 use domain::access::Resource;
-use domain::model::{ConfigKey, Named, ServiceKey};
+use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 use domain::naming::Registry;
 use engine::clock;
 use engine::error::Result;
@@ -19,7 +19,7 @@ use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_MAX};
 const SCAN_BATCH_SIZE: usize = 256;
 
 /// A kind of name that patterns can match, and how this node finds such names.
-pub trait Watchable: Named {
+pub trait Watchable: GroupedKey {
     /// The watches of patterns on this node.
     fn push(services: &Services) -> &Arc<FuzzyPush<Self>>;
 
@@ -36,7 +36,7 @@ pub trait Watchable: Named {
     /// Waits until this node knows at least what a client could have known at the given point in time.
     fn caught_up(
         services: &Services,
-        asked: Moment,
+        asked: ReadPoint,
         deadline: Instant,
     ) -> impl Future<Output = Result<()>> + Send;
 }
@@ -64,7 +64,7 @@ impl Watchable for ConfigKey {
         found
     }
 
-    async fn caught_up(services: &Services, asked: Moment, deadline: Instant) -> Result<()> {
+    async fn caught_up(services: &Services, asked: ReadPoint, deadline: Instant) -> Result<()> {
         Ok(ConfigStateSource::caught_up(&*services.configs, asked, deadline).await?)
     }
 }
@@ -91,7 +91,7 @@ impl Watchable for ServiceKey {
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();
         loop {
-            let look = |registry: &Registry, _| registry.populated_after(&after, SCAN_BATCH_SIZE);
+            let look = |registry: &Registry, _| registry.scan_populated_services(&after, SCAN_BATCH_SIZE);
             let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));
@@ -103,9 +103,9 @@ impl Watchable for ServiceKey {
     }
 
     /// The registry needs no leader. While it is still loading, missing services must not be reported as deleted.
-    async fn caught_up(services: &Services, _: Moment, deadline: Instant) -> Result<()> {
+    async fn caught_up(services: &Services, _: ReadPoint, deadline: Instant) -> Result<()> {
         loop {
-            match services.naming.registry.is_ready() {
+            match services.naming.registry.check_readable() {
                 Err(_) if clock::now() < deadline => tokio::time::sleep(READ_INDEX_BACKOFF).await,
                 ready => return ready,
             }

@@ -5,10 +5,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use migration::item::{Permission, Role, User};
 
-use super::{ImportOptions, ItemImportResult, Outcome, Step};
+use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::access::Access;
 use crate::service::access::accounts::check_name;
-use domain::access::{Actions, DirectoryError, Edit, PasswordHash};
+use domain::access::{Actions, DirectoryEdit, DirectoryError, PasswordHash};
 use engine::error::{Error, Result};
 
 /// Prefix of the names of users that Nacos creates for LDAP logins.
@@ -33,8 +33,8 @@ impl Access {
             let why = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
             return Err(Error::Invalid(why));
         }
-        let password =
-            PasswordHash::imported(&it.password).map_err(|error| Error::Invalid(error.to_string()))?;
+        let password = PasswordHash::from_imported_hash(&it.password)
+            .map_err(|error| Error::Invalid(error.to_string()))?;
         let directory = self.directory();
         let here = directory.user(&it.user);
         let is_other = here.is_some_and(|here| here.password != password);
@@ -50,14 +50,16 @@ impl Access {
             false => String::new(),
         });
         let (user, hash) = (it.user.as_str().into(), password.clone());
-        let (outcome, edit) = match options.step(differences) {
-            Step::Stay(done) => return Ok(done),
-            Step::Write(Outcome::Created) => (Outcome::Created, Edit::CreateUser { user, password }),
-            Step::Write(outcome) => {
+        let (outcome, edit) = match options.decide_step(differences) {
+            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Write(Outcome::Created) => {
+                (Outcome::Created, DirectoryEdit::CreateUser { user, password })
+            }
+            ImportStep::Write(outcome) => {
                 let keep_tokens = false;
                 (
                     outcome,
-                    Edit::SetPassword {
+                    DirectoryEdit::SetPassword {
                         user,
                         password,
                         keep_tokens,
@@ -67,8 +69,8 @@ impl Access {
         };
         let name = it.user.clone();
         let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
-        let write = self.accounts.edit(edit, &options.caller);
-        let mut done = options.write(outcome, write).await?;
+        let write = self.accounts.apply_edit(edit, &options.caller);
+        let mut done = options.write_unless_dry_run(outcome, write).await?;
         if options.caller.routing.is_dry_run {
             lock(&options.foreseen.users).insert(it.user.clone());
         }
@@ -92,12 +94,12 @@ impl Access {
         if options.caller.routing.is_dry_run {
             lock(&options.foreseen.roles).insert(it.role.clone());
         }
-        let edit = Edit::Bind {
+        let edit = DirectoryEdit::Bind {
             role: it.role.as_str().into(),
             user: it.user.as_str().into(),
         };
-        let write = self.accounts.edit(edit, &options.caller);
-        options.write(Outcome::Created, write).await
+        let write = self.accounts.apply_edit(edit, &options.caller);
+        options.write_unless_dry_run(Outcome::Created, write).await
     }
 
     /// Imports a permission of a role.
@@ -120,17 +122,17 @@ impl Access {
         {
             return Ok(Outcome::Equal.into());
         }
-        let has_users = self.directory().users_of(&it.role).next().is_some();
+        let has_users = self.directory().users_with_role(&it.role).next().is_some();
         if !has_users && !lock(&options.foreseen.roles).contains(&it.role) {
             return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
-        let edit = Edit::Grant {
+        let edit = DirectoryEdit::Grant {
             role: it.role.as_str().into(),
             resource: resource.into(),
             actions,
             is_mapped: false,
         };
-        let write = self.accounts.edit(edit, &options.caller);
-        options.write(Outcome::Created, write).await
+        let write = self.accounts.apply_edit(edit, &options.caller);
+        options.write_unless_dry_run(Outcome::Created, write).await
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use client::Attributes;
-use migration::item::{Config, Operation, PastChange, Variant, is_message_of_import};
+use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_message};
 
-use super::{ImportOptions, ItemImportResult, Outcome, Step};
-use crate::service::base::outcome::unreadable;
-use crate::service::config::{Configs, Name, NewConfig, NewGray};
+use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
+use crate::service::base::outcome::table_read_error;
+use crate::service::config::{Configs, NewConfig, NewGray, RawConfigName};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
@@ -18,10 +18,14 @@ use engine::error::{Error, Result};
 const CREATE_ONLY_MD5: &str = "0";
 
 /// Number of recent changes of a config that are searched for the change of its beta version.
-const CHANGES_SEARCHED: usize = 100;
+const SCANNED_CHANGES_MAX: usize = 100;
 
 /// The differences from the local version; `None` if there is no local version.
-fn differences(here: Option<(Md5, Attributes)>, content: &str, wanted: &Attributes) -> Option<String> {
+fn describe_differences(
+    here: Option<(Md5, Attributes)>,
+    content: &str,
+    wanted: &Attributes,
+) -> Option<String> {
     let (md5, known) = here?;
     let text = (md5 != Md5::of(content.as_bytes())).then_some("text");
     let differences = text.into_iter().chain(wanted.differences(&known));
@@ -32,8 +36,8 @@ fn differences(here: Option<(Md5, Attributes)>, content: &str, wanted: &Attribut
     Some(format!("the local copy differs: {}", differences.join(", ")))
 }
 
-fn name(config: &Config) -> Name<'_> {
-    Name {
+fn config_name(config: &Config) -> RawConfigName<'_> {
+    RawConfigName {
         namespace: Some(&config.name.namespace),
         group: Some(&config.name.group),
         data_id: Some(&config.name.name),
@@ -42,8 +46,8 @@ fn name(config: &Config) -> Name<'_> {
 
 impl Configs {
     /// MD5 of the config's content; `None` if there is no such config.
-    pub(super) fn md5_of(&self, it: &migration::item::Name) -> Option<String> {
-        let name = Name {
+    pub(super) fn content_md5_hex(&self, it: &migration::item::Name) -> Option<String> {
+        let name = RawConfigName {
             namespace: Some(&it.namespace),
             group: Some(&it.group),
             data_id: Some(&it.name),
@@ -53,7 +57,7 @@ impl Configs {
     }
 
     /// The names of all configs in these namespaces. Blocks the thread.
-    pub(super) fn names_in(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::Name> {
+    pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::Name> {
         let mut names = Vec::new();
         for id in namespaces {
             self.state.for_each_key(&NamespaceId::new(id), |key| {
@@ -69,7 +73,7 @@ impl Configs {
         it: Config,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let (key, has_no_beta) = (name(&it).key()?, it.has_no_beta);
+        let (key, has_no_beta) = (config_name(&it).key()?, it.has_no_beta);
         let done = self.import_stable_version(it, options).await?;
         let stopped = if has_no_beta {
             self.imported_beta(&key).await?
@@ -79,7 +83,7 @@ impl Configs {
         let Some(beta) = stopped else { return Ok(done) };
         let (outcome, why) = if options.overwrites {
             options
-                .write(Outcome::Changed, self.remove(key, beta, &options.caller))
+                .write_unless_dry_run(Outcome::Changed, self.remove(key, beta, &options.caller))
                 .await?;
             (Outcome::Changed, "its beta release is stopped, as in the source")
         } else {
@@ -105,16 +109,16 @@ impl Configs {
         let (state, key) = (Arc::clone(&self.state), key.clone());
         let page = PageRequest {
             number: 1,
-            size: CHANGES_SEARCHED,
+            size: SCANNED_CHANGES_MAX,
         };
         let changes = tokio::task::spawn_blocking(move || state.history(&key, page)).await;
         let changes = changes
             .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(unreadable)?;
+            .map_err(table_read_error)?;
         let is_beta = |variant: &config::VersionSelector| matches!(variant, config::VersionSelector::Gray { name, .. } if &**name == "beta");
         let newest = changes.items.into_iter().find(|change| is_beta(&change.variant));
         Ok(newest
-            .filter(|change| is_message_of_import(&change.message))
+            .filter(|change| is_import_message(&change.message))
             .map(|change| change.variant))
     }
 
@@ -123,20 +127,20 @@ impl Configs {
         mut it: Config,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let key = name(&it).key()?;
+        let key = config_name(&it).key()?;
         let here = self.state.get(&key);
         let known = here.as_ref().map(|entry| Attributes::from(&*entry.attributes));
         // A source that does not provide descriptions must not delete the local ones.
         let wanted = match &known {
-            Some(known) => std::mem::take(&mut it.attributes).or(known),
+            Some(known) => std::mem::take(&mut it.attributes).with_fallback(known),
             None => std::mem::take(&mut it.attributes),
         };
-        let wanted = wanted.stored(&it.name.name);
+        let wanted = wanted.to_stored_attributes(&it.name.name);
         let here = here.map(|entry| entry.md5).zip(known);
-        let differences = differences(here, &it.content, &Attributes::from(&wanted));
-        let outcome = match options.step(differences) {
-            Step::Stay(done) => return Ok(done),
-            Step::Write(outcome) => outcome,
+        let differences = describe_differences(here, &it.content, &Attributes::from(&wanted));
+        let outcome = match options.decide_step(differences) {
+            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Write(outcome) => outcome,
         };
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
@@ -144,7 +148,7 @@ impl Configs {
             it.history.clear();
         }
         let has_history = !it.history.is_empty();
-        if has_history && !self.state.has(Feature::ImportedHistory) {
+        if has_history && !self.state.has_feature(Feature::ImportedHistory) {
             notes.push("without its history, which needs feature level 3".to_owned());
             it.history.clear();
         }
@@ -158,23 +162,25 @@ impl Configs {
         let new = NewConfig {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
-            ..NewConfig::copy(name(&it), it.content.as_str().into(), &wanted)
+            ..NewConfig::with_attributes(config_name(&it), it.content.as_str().into(), &wanted)
         };
-        let publication = self.prepare(new, &options.caller)?;
-        let earlier = history.into_iter().map(|change| earlier(change, &it.name.name));
-        let publication = publication.with_history(earlier.collect()).into_copy();
+        let publication = self.prepare_publish(new, &options.caller)?;
+        let earlier = history
+            .into_iter()
+            .map(|change| to_imported_change(change, &it.name.name));
+        let publication = publication.with_history(earlier.collect()).mark_as_imported();
         notes.extend(self.publish(publication, &options.caller).await?);
         Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }
 
     pub(super) async fn import_gray_version(
         &self,
-        it: Variant,
+        it: GrayVersionItem,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
         let config = &it.config;
-        let key = name(config).key()?;
-        let here = self.state.gray(&key, &it.variant);
+        let key = config_name(config).key()?;
+        let here = self.state.gray_version(&key, &it.variant);
         let is_other_rule = here.as_ref().is_some_and(|gray| {
             let rule = &gray.rule;
             rule.kind != RuleKind::from_name(&it.rule.kind)
@@ -183,18 +189,18 @@ impl Configs {
         });
         let known = here.as_ref().map(|gray| Attributes::from(&*gray.attributes));
         let wanted = match &known {
-            Some(known) => config.attributes.clone().or(known),
+            Some(known) => config.attributes.clone().with_fallback(known),
             None => config.attributes.clone(),
         };
-        let wanted = wanted.stored(&config.name.name);
+        let wanted = wanted.to_stored_attributes(&config.name.name);
         let here = here.map(|gray| gray.md5).zip(known);
-        let mut differences = differences(here, &config.content, &Attributes::from(&wanted));
+        let mut differences = describe_differences(here, &config.content, &Attributes::from(&wanted));
         if is_other_rule {
             differences = Some("the local copy differs: rule".to_owned());
         }
-        let outcome = match options.step(differences) {
-            Step::Stay(done) => return Ok(done),
-            Step::Write(outcome) => outcome,
+        let outcome = match options.decide_step(differences) {
+            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Write(outcome) => outcome,
         };
         let new = NewConfig {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
@@ -206,15 +212,15 @@ impl Configs {
                 expression: &it.rule.expression,
                 priority: it.rule.priority,
             }),
-            ..NewConfig::copy(name(config), config.content.as_str().into(), &wanted)
+            ..NewConfig::with_attributes(config_name(config), config.content.as_str().into(), &wanted)
         };
-        let publication = self.prepare(new, &options.caller)?.into_copy();
+        let publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
         let warning = self.publish(publication, &options.caller).await?;
         Ok(ItemImportResult::new(outcome, warning.unwrap_or_default()))
     }
 }
 
-fn earlier(change: PastChange, data_id: &str) -> ImportedChange {
+fn to_imported_change(change: PastChange, data_id: &str) -> ImportedChange {
     ImportedChange {
         operation: match change.operation {
             Operation::Insert => config::Operation::Insert,
@@ -222,7 +228,7 @@ fn earlier(change: PastChange, data_id: &str) -> ImportedChange {
             Operation::Delete => config::Operation::Delete,
         },
         content: change.content.into(),
-        attributes: change.attributes.stored(data_id),
+        attributes: change.attributes.to_stored_attributes(data_id),
         at_ms: change.at_ms,
         user: change.user.into(),
         ip: change.ip.into(),

@@ -15,10 +15,10 @@ use serde_json::Value;
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::sleep;
 
-use super::source::Source;
+use super::source::ImportSource;
 use super::{ImportOptions, Importer, ItemImportResult};
 use crate::service::base::node::ThisNode;
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -33,16 +33,16 @@ const READ_AHEAD_ITEMS: usize = 64;
 /// Maximum number of items. An import that finds more ends with a message.
 const ITEMS_MAX: usize = 1_000_000;
 /// Maximum number of items that the report lists for each outcome.
-const NAMES_MAX: usize = 1_000;
+const ITEMS_PER_OUTCOME_MAX: usize = 1_000;
 /// Number of attempts for a batch. A new leader is elected within two seconds.
-const ATTEMPTS: u32 = 5;
+const BATCH_ATTEMPTS_MAX: u32 = 5;
 
 /// File in the data directory with the status of the last finished job.
 const STATUS_FILE: &str = "import";
 
 /// The import jobs of this node. Only the latest is kept.
 #[derive(Debug)]
-pub struct Jobs {
+pub struct ImportJobs {
     importer: Arc<Importer>,
     node: Arc<ThisNode>,
     others: PeerQuerier,
@@ -122,26 +122,26 @@ pub struct JobStatus {
     report: Value,
 }
 
-impl Jobs {
+impl ImportJobs {
     /// Loads the report of the latest job. An unreadable file is ignored.
-    pub fn new(shared: &Shared, importer: Arc<Importer>) -> Jobs {
-        Jobs {
+    pub fn new(shared: &SharedDependencies, importer: Arc<Importer>) -> ImportJobs {
+        ImportJobs {
             importer,
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             stopping: shared.stopping.clone(),
             newest: Mutex::default(),
-            earlier: stored(shared.node.data_dir()),
+            earlier: load_job_status(shared.node.data_dir()),
         }
     }
 
-    fn newest(&self) -> MutexGuard<'_, Option<Arc<Job>>> {
+    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<Job>>> {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Makes `job` the newest one, unless one is running.
-    fn replace(&self, job: &Arc<Job>) -> Result<()> {
-        let mut newest = self.newest();
+    fn set_latest_job(&self, job: &Arc<Job>) -> Result<()> {
+        let mut newest = self.lock_latest_job();
         if newest.as_ref().is_some_and(|before| before.is_running()) {
             return Err(already_running_error());
         }
@@ -151,7 +151,7 @@ impl Jobs {
 
     /// Cancels the job of this node. Returns whether one was running.
     pub(in crate::service) fn cancel_local(&self) -> bool {
-        let newest = self.newest();
+        let newest = self.lock_latest_job();
         let running = newest.as_ref().filter(|job| job.is_running());
         running.inspect(|job| job.cancelled.begin()).is_some()
     }
@@ -161,12 +161,17 @@ fn already_running_error() -> Error {
     Error::Invalid("an import is already running: wait for it to finish, or cancel it".to_owned())
 }
 
-impl Jobs {
+impl ImportJobs {
     /// Starts importing the selected items.
     ///
     /// # Errors
     /// An import is running already, on this node or on another one.
-    pub async fn begin(&self, source: Source, wanted: ImportFilter, options: ImportOptions) -> Result<()> {
+    pub async fn start_job(
+        &self,
+        source: ImportSource,
+        wanted: ImportFilter,
+        options: ImportOptions,
+    ) -> Result<()> {
         if self.status().await.is_some_and(|job| job.state == State::Running) {
             return Err(already_running_error());
         }
@@ -177,12 +182,12 @@ impl Jobs {
             cancelled: self.stopping.child(),
             progress: Mutex::new(Progress {
                 state: State::Running,
-                intake: ImportBatcher::new(wanted.clone(), Report::brief(NAMES_MAX)),
+                intake: ImportBatcher::new(wanted.clone(), Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX)),
                 differing: 0,
                 ended_ms: 0,
             }),
         });
-        self.replace(&job)?;
+        self.set_latest_job(&job)?;
         tracing::info!(
             source = job.source,
             dry_run = job.dry_run,
@@ -193,12 +198,12 @@ impl Jobs {
         // A shutdown cancels the job, but its report is still stored.
         drop(self.stopping.spawn(async move {
             let done = tokio::select! {
-                () = job.cancelled.begun() => None,
-                done = Box::pin(job.work(&importer, &node, source, &wanted, &options)) => Some(done),
+                () = job.cancelled.wait_for_signal() => None,
+                done = Box::pin(job.run_import(&importer, &node, source, &wanted, &options)) => Some(done),
             };
-            job.end(done);
+            job.record_end(done);
             let status = job.status(node.id());
-            let written = tokio::task::spawn_blocking(move || store(node.data_dir(), &status));
+            let written = tokio::task::spawn_blocking(move || store_job_status(node.data_dir(), &status));
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
                 tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
             }
@@ -208,7 +213,7 @@ impl Jobs {
 
     /// The job of this node, as other nodes see it.
     pub(in crate::service) fn local_status(&self) -> Option<JobStatus> {
-        match self.newest().clone() {
+        match self.lock_latest_job().clone() {
             Some(job) => Some(job.status(self.node.id())),
             None => self.earlier.clone(),
         }
@@ -246,16 +251,16 @@ impl Job {
     }
 
     /// Reads the source and writes its items, then compares the configs.
-    async fn work(
+    async fn run_import(
         &self,
         importer: &Arc<Importer>,
         node: &ThisNode,
-        source: Source,
+        source: ImportSource,
         wanted: &ImportFilter,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
-        let is_running = source.is_running();
+        let is_running = source.is_running_server();
         let base = importer
             .follow
             .read_base()
@@ -273,13 +278,14 @@ impl Job {
             self.report_local_only_configs(importer).await?;
         }
         if !self.dry_run {
-            self.compare(importer).await?;
+            self.compare_config_contents(importer).await?;
         }
         if let Some(registry) = options
             .registry
             .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
         {
-            let aliases = migration::sync_base::aliases(&base, &self.progress().intake.report.md5s);
+            let aliases =
+                migration::sync_base::previous_source_ids(&base, &self.progress().intake.report.md5s);
             importer
                 .follow
                 .merge_bases(&aliases, registry)
@@ -307,24 +313,24 @@ impl Job {
                 .collect();
             ids.into_iter().cloned().collect()
         };
-        let here = tokio::task::spawn_blocking(move || importer.configs.names_in(&ids));
+        let here = tokio::task::spawn_blocking(move || importer.configs.list_config_names(&ids));
         let here = here.await.map_err(|error| error.to_string())?;
-        self.progress().intake.report.add_surplus_configs(here);
+        self.progress().intake.report.add_target_only_configs(here);
         Ok(())
     }
 
     /// Compares the content of all source configs with the current local content.
-    async fn compare(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+    async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let mut report = self.progress().intake.report.for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
-            report.compare(|name| importer.configs.md5_of(name));
+            report.compare(|name| importer.configs.content_md5_hex(name));
             report.differing.unwrap_or_default()
         });
         let mut differing = compared.await.map_err(|error| error.to_string())?;
         let mut progress = self.progress();
         progress.differing = differing.len();
-        differing.truncate(NAMES_MAX);
+        differing.truncate(ITEMS_PER_OUTCOME_MAX);
         progress.intake.report.differing = Some(differing);
         Ok(())
     }
@@ -338,7 +344,7 @@ impl Job {
         while let Some(found) = found.recv().await {
             let (batch, taken) = {
                 let intake = &mut self.progress().intake;
-                (intake.take(found), intake.taken)
+                (intake.push_event(found), intake.taken)
             };
             if taken > ITEMS_MAX {
                 return Err(format!(
@@ -349,7 +355,7 @@ impl Job {
                 self.write(importer, batch, options).await?;
             }
         }
-        let rest = self.progress().intake.end();
+        let rest = self.progress().intake.flush_remaining();
         for batch in rest {
             self.write(importer, batch, options).await?;
         }
@@ -370,7 +376,7 @@ impl Job {
     }
 
     /// Records the end of the job; `None` means that it was cancelled.
-    fn end(&self, done: Option<std::result::Result<(), String>>) {
+    fn record_end(&self, done: Option<std::result::Result<(), String>>) {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();
         progress.state = if done.is_some() {
@@ -389,7 +395,7 @@ impl Job {
         let report = if progress.state == State::Running {
             intake.report.counts_json(self.dry_run)
         } else {
-            intake.report.json(self.dry_run)
+            intake.report.to_json(self.dry_run)
         };
         JobStatus {
             node,
@@ -407,9 +413,9 @@ impl Job {
     }
 }
 
-/// The status that [`store`] has written; `None` if there is none, or if it cannot be read.
-fn stored(folder: &Path) -> Option<JobStatus> {
-    let path = folder.join(STATUS_FILE);
+/// The status that [`store_job_status`] has written; `None` if there is none, or if it cannot be read.
+fn load_job_status(dir: &Path) -> Option<JobStatus> {
+    let path = dir.join(STATUS_FILE);
     let read = match fs::read(&path) {
         Ok(file) => serde_json::from_slice(&file).map_err(std::io::Error::from),
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
@@ -422,8 +428,8 @@ fn stored(folder: &Path) -> Option<JobStatus> {
 }
 
 /// Writes the job status file atomically, so that a crash leaves the previous one intact.
-fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
-    engine::atomic_file::replace(&folder.join(STATUS_FILE), fs::File::options(), |file| {
+fn store_job_status(dir: &Path, status: &JobStatus) -> std::io::Result<()> {
+    engine::atomic_file::replace(&dir.join(STATUS_FILE), fs::File::options(), |file| {
         file.write_all(&serde_json::to_vec(status)?)
     })
 }
@@ -437,7 +443,7 @@ async fn write(
     loop {
         match importer.import(items.clone(), options).await {
             // Items that an earlier attempt has written now compare as equal.
-            Err(_) if attempt < ATTEMPTS => sleep(Duration::from_secs(1)).await,
+            Err(_) if attempt < BATCH_ATTEMPTS_MAX => sleep(Duration::from_secs(1)).await,
             done => return done,
         }
         attempt += 1;

@@ -1,24 +1,24 @@
 //! Imports prompts and skills, version by version.
 
-use super::{ImportOptions, Importer, ItemImportResult, Outcome, Step};
-use domain::ai::copy::VersionCopy;
+use super::{ImportOptions, ImportStep, Importer, ItemImportResult, Outcome};
+use domain::ai::copy::ExportedAiVersion;
 use domain::model::Md5;
 use engine::error::{AiRejection, Error, Result};
 
 impl Importer {
     pub(super) async fn import_resource(
         &self,
-        it: VersionCopy,
+        it: ExportedAiVersion,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let differences = self.resources.differences(&it, Some(Md5::of(&it.content)))?;
+        let differences = self.resources.differing_fields(&it, Some(Md5::of(&it.content)))?;
         let differences = differences.map(|all| match all.is_empty() {
             true => String::new(),
             false => format!("the local copy differs: {}", all.join(", ")),
         });
-        let outcome = match options.step(differences) {
-            Step::Stay(done) => return Ok(done),
-            Step::Write(outcome) => outcome,
+        let outcome = match options.decide_step(differences) {
+            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Write(outcome) => outcome,
         };
         match self
             .resources

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use client::{ClusterSettings, ServiceSettings};
 use migration::item::{Instance, Name, Service};
 
-use super::{ImportOptions, ItemImportResult, Outcome, Step};
+use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::naming::lists::{ServiceDescription, default_cluster_metadata};
 use crate::service::naming::{
     NewInstance, ServiceName, ServiceRegistry, admin, check_cluster, check_metadata,
@@ -28,17 +28,17 @@ fn metadata(pairs: BTreeMap<String, String>) -> Metadata {
 }
 
 /// Normalizes cluster settings as an import does, so that differences in JSON formatting between servers are ignored.
-fn comparable(cluster: &ClusterMetadata) -> ClusterMetadata {
+fn normalize_cluster_metadata(cluster: &ClusterMetadata) -> ClusterMetadata {
     let checker = serde_json::from_str(&cluster.checker).unwrap_or_default();
     ClusterMetadata {
-        checker: ClusterSettings::checker_of(&checker).into(),
+        checker: ClusterSettings::normalize_checker(&checker).into(),
         ..cluster.clone()
     }
 }
 
 /// The settings of a service that an import compares.
 #[derive(Debug, Default, PartialEq)]
-struct Settings {
+struct ComparedServiceSettings {
     protect_threshold: f64,
     selector: String,
     metadata: Metadata,
@@ -46,15 +46,15 @@ struct Settings {
     clusters: BTreeMap<String, ClusterMetadata>,
 }
 
-impl Settings {
-    fn of(here: ServiceDescription) -> Settings {
+impl ComparedServiceSettings {
+    fn from_description(here: ServiceDescription) -> ComparedServiceSettings {
         let clusters = here
             .clusters
             .iter()
-            .map(|(name, set)| (name.to_string(), comparable(set)));
-        Settings {
+            .map(|(name, set)| (name.to_string(), normalize_cluster_metadata(set)));
+        ComparedServiceSettings {
             protect_threshold: here.set.protect_threshold,
-            selector: ServiceSettings::selector_of(
+            selector: ServiceSettings::normalize_selector(
                 &serde_json::from_str(&here.set.selector).unwrap_or_default(),
             ),
             clusters: clusters
@@ -75,20 +75,22 @@ impl ServiceRegistry {
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
         let (service, ephemeral) = (key(&it.name)?, it.ephemeral);
-        let (mut wanted, mut notes) = self.wanted_settings(it)?;
-        let here = self.describe(&service).map(Settings::of);
+        let (mut wanted, mut notes) = self.supported_settings(it)?;
+        let here = self
+            .describe(&service)
+            .map(ComparedServiceSettings::from_description);
         // A service that exists only through its instances has no settings that could be overwritten.
         let set = here
             .as_ref()
-            .filter(|here| **here != Settings::default() || **here == wanted);
+            .filter(|here| **here != ComparedServiceSettings::default() || **here == wanted);
         let differences = set.map(|here| match *here == wanted {
             true => String::new(),
             false => "the local service has different settings".to_owned(),
         });
-        let outcome = match options.step(differences) {
-            Step::Stay(done) if done.outcome == Outcome::Equal => Outcome::Equal,
-            Step::Stay(done) => return Ok(done),
-            Step::Write(outcome) => outcome,
+        let outcome = match options.decide_step(differences) {
+            ImportStep::Stay(done) if done.outcome == Outcome::Equal => Outcome::Equal,
+            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Write(outcome) => outcome,
         };
         if outcome != Outcome::Equal && ephemeral && !may_await {
             notes.push(
@@ -126,20 +128,20 @@ impl ServiceRegistry {
     }
 
     /// The service settings that this server supports, and a warning for each unsupported part.
-    fn wanted_settings(&self, it: Service) -> Result<(Settings, Vec<String>)> {
+    fn supported_settings(&self, it: Service) -> Result<(ComparedServiceSettings, Vec<String>)> {
         let mut notes = Vec::new();
-        let mut wanted = Settings {
+        let mut wanted = ComparedServiceSettings {
             protect_threshold: it.protect_threshold,
             metadata: metadata(it.metadata),
-            ..Settings::default()
+            ..ComparedServiceSettings::default()
         };
-        check_metadata(&wanted.metadata, self.metadata_max())?;
-        match admin::selector(&it.selector) {
+        check_metadata(&wanted.metadata, self.metadata_length_max())?;
+        match admin::validate_selector(&it.selector) {
             Ok(selector) => wanted.selector = selector.into(),
             Err(error) => notes.push(format!("without its selector: {error}")),
         }
         for (name, cluster) in it.clusters {
-            match self.wanted_cluster(&name, cluster) {
+            match self.to_cluster_metadata(&name, cluster) {
                 Ok(set) => drop(wanted.clusters.insert(name, set)),
                 Err(error) => notes.push(format!("without the settings of cluster {name}: {error}")),
             }
@@ -147,16 +149,16 @@ impl ServiceRegistry {
         Ok((wanted, notes))
     }
 
-    fn wanted_cluster(&self, name: &str, it: ClusterSettings) -> Result<ClusterMetadata> {
+    fn to_cluster_metadata(&self, name: &str, it: ClusterSettings) -> Result<ClusterMetadata> {
         check_cluster(name)?;
         let set = ClusterMetadata {
             check_port: it.check_port,
             use_instance_port: it.use_instance_port,
-            checker: admin::checker(&it.checker)?,
+            checker: admin::validate_health_checker(&it.checker)?,
             metadata: metadata(it.metadata),
         };
-        check_metadata(&set.metadata, self.metadata_max())?;
-        Ok(comparable(&set))
+        check_metadata(&set.metadata, self.metadata_length_max())?;
+        Ok(normalize_cluster_metadata(&set))
     }
 
     pub(super) async fn import_instance(
@@ -173,18 +175,18 @@ impl ServiceRegistry {
             enabled: Some(it.enabled),
             metadata: metadata(it.metadata),
         };
-        let (endpoint, instance) = new.check(self.metadata_max())?;
+        let (endpoint, instance) = new.check(self.metadata_length_max())?;
         let here = self.instance(&service, &endpoint).ok();
         let differences = here.map(|here| match *here.instance == instance {
             true => String::new(),
             false => "the local instance has a different weight, state or metadata".to_owned(),
         });
-        match options.step(differences) {
-            Step::Stay(done) => Ok(done),
-            Step::Write(outcome) => {
+        match options.decide_step(differences) {
+            ImportStep::Stay(done) => Ok(done),
+            ImportStep::Write(outcome) => {
                 let write =
                     self.register_persistent(service, endpoint, instance, it.healthy, &options.caller);
-                options.write(outcome, write).await
+                options.write_unless_dry_run(outcome, write).await
             }
         }
     }

@@ -6,7 +6,7 @@ use std::io::{BufReader, Read, Seek as _};
 use tokio::sync::mpsc::Sender;
 
 use crate::service::base::node::ThisNode;
-use crate::service::follow::is_cluster;
+use crate::service::follow::is_same_cluster;
 use client::http::Route;
 use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
@@ -17,12 +17,12 @@ use migration::r_nacos::{fetch_backup, read_transfer};
 use migration::source::{Result, SourceError, read_blocking};
 
 /// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
-const BACKUP_BYTES: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
+const BACKUP_SIZE_LIMITS: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
 
 /// A source registry, or a file exported from one.
-pub struct Source(From);
+pub struct ImportSource(ImportSourceKind);
 
-enum From {
+enum ImportSourceKind {
     /// A running server.
     Running(Box<Route>, Credentials, Kind),
     /// A running r-nacos that returns a transfer file for this token.
@@ -31,44 +31,52 @@ enum From {
     File(Box<dyn Read + Send>),
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ImportSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            From::Running(route, ..) | From::Backup(route, _) => {
+            ImportSourceKind::Running(route, ..) | ImportSourceKind::Backup(route, _) => {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
-            From::File(_) => f.write_str("a transfer file"),
+            ImportSourceKind::File(_) => f.write_str("a transfer file"),
         }
     }
 }
 
-impl Source {
+impl ImportSource {
     /// A running server, which is queried with the limits that apply to all outgoing requests.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
-    pub fn running(url: &str, login: Credentials, kind: Kind) -> std::result::Result<Source, ClientError> {
-        let route = Route::to(client::nacos_url(url)?);
-        Ok(Source(From::Running(Box::new(route), login, kind)))
+    pub fn from_server(
+        url: &str,
+        login: Credentials,
+        kind: Kind,
+    ) -> std::result::Result<ImportSource, ClientError> {
+        let route = Route::direct(client::nacos_url(url)?);
+        Ok(ImportSource(ImportSourceKind::Running(
+            Box::new(route),
+            login,
+            kind,
+        )))
     }
 
     /// A running r-nacos with its `RNACOS_BACKUP_TOKEN`, which also provides descriptions, history and users.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
-    pub fn backup(url: &str, token: String) -> std::result::Result<Source, ClientError> {
-        let route = Route::to(client::nacos_url(url)?);
-        Ok(Source(From::Backup(Box::new(route), token)))
+    pub fn from_backup_endpoint(url: &str, token: String) -> std::result::Result<ImportSource, ClientError> {
+        let route = Route::direct(client::nacos_url(url)?);
+        Ok(ImportSource(ImportSourceKind::Backup(Box::new(route), token)))
     }
 
     /// A transfer file of r-nacos.
-    pub fn file(file: impl Read + Send + 'static) -> Source {
-        Source(From::File(Box::new(file)))
+    pub fn from_file(file: impl Read + Send + 'static) -> ImportSource {
+        ImportSource(ImportSourceKind::File(Box::new(file)))
     }
 
     /// Whether the source is a running server, which lists all its configs.
-    pub(super) fn is_running(&self) -> bool {
-        matches!(self.0, From::Running(..))
+    pub(super) fn is_running_server(&self) -> bool {
+        matches!(self.0, ImportSourceKind::Running(..))
     }
 
     /// Sends the selected items to `out`, until the receiver is dropped.
@@ -79,25 +87,26 @@ impl Source {
         out: Sender<SourceEvent>,
     ) -> Result<()> {
         match self.0 {
-            From::Running(route, login, kind) => {
+            ImportSourceKind::Running(route, login, kind) => {
                 let address = without_credentials(&format!("{:?}", route.url));
                 let mut client = Client::new(Transport::with_route(*route, login)?);
-                if is_cluster(&mut client, node.cluster_id()).await {
+                if is_same_cluster(&mut client, node.cluster_id()).await {
                     return Err(SourceError::Unreadable(format!(
                         "{address} is an address of this cluster"
                     )));
                 }
                 live_server::read(&mut client, kind, wanted, &out).await
             }
-            From::Backup(route, token) => {
+            ImportSourceKind::Backup(route, token) => {
                 let unstored = |why: &dyn fmt::Display| {
                     SourceError::Unreadable(format!("failed to store the backup of the source: {why}"))
                 };
-                let mut room = BACKUP_BYTES.iter();
-                let room =
-                    room.find_map(|bytes| Some((*bytes, node.temp_dir_for(*bytes as u64)?.to_owned())));
-                let (bytes_max, folder) = room.ok_or_else(|| unstored(&"the disk is almost full"))?;
-                let file = tokio::task::spawn_blocking(|| tempfile::tempfile_in(folder)).await;
+                let mut room = BACKUP_SIZE_LIMITS.iter();
+                let room = room.find_map(|bytes| {
+                    Some((*bytes, node.temp_dir_with_free_space(*bytes as u64)?.to_owned()))
+                });
+                let (bytes_max, dir) = room.ok_or_else(|| unstored(&"the disk is almost full"))?;
+                let file = tokio::task::spawn_blocking(|| tempfile::tempfile_in(dir)).await;
                 let file = file.map_err(|error| unstored(&error))?;
                 let file = file.map_err(|error| unstored(&error))?;
                 let mut file = fetch_backup(&route, &token, file, bytes_max).await?;
@@ -108,7 +117,7 @@ impl Source {
                 })
                 .await
             }
-            From::File(file) => {
+            ImportSourceKind::File(file) => {
                 read_blocking(out, move |each| read_transfer(BufReader::new(file), each)).await
             }
         }

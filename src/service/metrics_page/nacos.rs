@@ -12,12 +12,12 @@ impl Services {
         let writes =
             http.requests_for_route("POST", "/v1/cs/configs") + grpc.requests_of_type("ConfigPublishRequest");
         let connections = grpc.registered.load(std::sync::atomic::Ordering::Relaxed);
-        let (waiting, _, _) = self.configs.push.load();
+        let (waiting, _, _) = self.configs.push.watch_counts();
         let (services, instances) = self
             .naming
             .registry
             .discovery
-            .with_registry(|registry, _| (registry.listed_count(), registry.instance_count()));
+            .with_registry(|registry, _| (registry.listed_service_count(), registry.instance_count()));
         let pushes = self.naming.subscribers.naming_push.metrics.state(false);
         let leads = self.cluster.log.consensus().status().leads();
         let long_polls = self.configs.push.long_polls().min(waiting) as f64;
@@ -37,11 +37,14 @@ impl Services {
             // The name of this metric in Nacos 1.
             ("domCount", services as f64),
             ("ipCount", instances as f64),
-            ("subscriberCount", self.naming.subscribers.count() as f64),
+            (
+                "subscriberCount",
+                self.naming.subscribers.subscription_count() as f64,
+            ),
             ("leaderStatus", f64::from(u8::from(leads))),
             (
                 "pushPendingTaskCount",
-                self.naming.subscribers.naming_push.pending() as f64,
+                self.naming.subscribers.naming_push.pending_service_count() as f64,
             ),
             ("totalPush", pushes.total as f64),
             ("failedPush", pushes.total.saturating_sub(pushes.succeeded) as f64),
@@ -54,7 +57,7 @@ impl Services {
             ("naming", &naming[..]),
         ] {
             for (name, number) in numbers {
-                page.number(
+                page.add_number(
                     &names::NACOS_MONITOR,
                     &[("module", module), ("name", name)],
                     *number,
@@ -62,7 +65,7 @@ impl Services {
             }
         }
         for (version, listeners) in [("v1", long_polls), ("v2", waiting as f64 - long_polls)] {
-            page.number(
+            page.add_number(
                 &names::NACOS_CONFIG_SUBSCRIBER,
                 &[("module", "config"), ("version", version)],
                 listeners,

@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::service::base::caller::Caller;
 use crate::service::base::documents::{self, Documents};
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use domain::access::VisibilityFilter;
 use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;
-use domain::kinds::document::{Document, DocumentSnapshot, QUOTA, QUOTAS_MAX};
+use domain::kinds::document::{Document, DocumentSnapshot, QUOTA_PREFIX, QUOTAS_MAX};
 use domain::model::{NamespaceId, validate};
 use domain::state::{Feature, Reader};
 use engine::error::{Error, Result};
 
 /// The group or namespace that a quota applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Scope {
+pub enum QuotaScope {
     /// A group in all namespaces together.
     Group(String),
     /// A namespace.
@@ -64,12 +64,12 @@ pub struct QuotaChange {
 }
 
 impl Document for Quota {
-    type Key = Scope;
+    type Key = QuotaScope;
 
-    fn name(scope: &Scope) -> String {
+    fn name(scope: &QuotaScope) -> String {
         match scope {
-            Scope::Group(group) => format!("{QUOTA}:group:{group}"),
-            Scope::Namespace(id) => format!("{QUOTA}:namespace:{}", id.as_public_str()),
+            QuotaScope::Group(group) => format!("{QUOTA_PREFIX}:group:{group}"),
+            QuotaScope::Namespace(id) => format!("{QUOTA_PREFIX}:namespace:{}", id.as_public_str()),
         }
     }
 }
@@ -83,7 +83,7 @@ pub struct Quotas {
 
 impl Quotas {
     /// Creates the quota service.
-    pub fn new(shared: &Shared) -> Quotas {
+    pub fn new(shared: &SharedDependencies) -> Quotas {
         Quotas {
             state: Arc::clone(&shared.state),
             documents: Documents::new(&shared.log, &shared.state),
@@ -94,10 +94,10 @@ impl Quotas {
     ///
     /// # Errors
     /// The stored quota cannot be read.
-    pub fn get(&self, scope: &Scope) -> Result<(Quota, usize)> {
+    pub fn get(&self, scope: &QuotaScope) -> Result<(Quota, usize)> {
         let usage = match scope {
-            Scope::Namespace(id) => self.state.namespace(id).map_or(0, |summary| summary.config_count),
-            Scope::Group(group) => {
+            QuotaScope::Namespace(id) => self.state.namespace(id).map_or(0, |summary| summary.config_count),
+            QuotaScope::Group(group) => {
                 let count = |summary: domain::namespace::Summary| {
                     let query = Query {
                         group: Pattern::Exact(group.as_str().into()),
@@ -118,22 +118,22 @@ impl Quotas {
     ///
     /// # Errors
     /// The name is invalid, or there are too many quotas; otherwise as for any write.
-    pub async fn set(&self, caller: &Caller, scope: &Scope, wanted: QuotaChange) -> Result<()> {
+    pub async fn set(&self, caller: &Caller, scope: &QuotaScope, wanted: QuotaChange) -> Result<()> {
         let checked = match scope {
-            Scope::Group(group) => validate::group(group),
-            Scope::Namespace(id) => validate::namespace_id(id.as_str()),
+            QuotaScope::Group(group) => validate::group(group),
+            QuotaScope::Namespace(id) => validate::namespace_id(id.as_str()),
         };
         checked.map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.documents
-            .update::<Quota>(caller, scope, |seen| self.changed(seen, wanted))
+            .update::<Quota>(caller, scope, |seen| self.apply_change(seen, wanted))
             .await
     }
 
     /// The quota to store; `None` if it equals the defaults.
-    fn changed(&self, seen: &DocumentSnapshot, wanted: QuotaChange) -> Result<Option<Quota>> {
+    fn apply_change(&self, seen: &DocumentSnapshot, wanted: QuotaChange) -> Result<Option<Quota>> {
         let or_old = |given: Option<u32>, old: fn(Quota) -> u32| match given {
             Some(given) => Ok(given),
-            None => documents::value::<Quota>(seen).map(|stored| old(stored.unwrap_or_default())),
+            None => documents::parse_document::<Quota>(seen).map(|stored| old(stored.unwrap_or_default())),
         };
         let quota = Quota {
             quota: or_old(wanted.quota, |old| old.quota)?,
@@ -141,7 +141,7 @@ impl Quotas {
             max_aggr_count: or_old(wanted.max_aggr_count, |old| old.max_aggr_count)?,
             max_aggr_size: or_old(wanted.max_aggr_size, |old| old.max_aggr_size)?,
         };
-        if !self.state.has(Feature::CompareAndSet) {
+        if !self.state.has_feature(Feature::CompareAndSet) {
             return Ok(Some(quota));
         }
         if quota == Quota::default() {

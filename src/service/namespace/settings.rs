@@ -10,7 +10,7 @@ use crate::service::base::documents::{self, Documents};
 use crate::service::services::Services;
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
-use domain::namespace::{Colour, KEYS_MAX, Settings};
+use domain::namespace::{Colour, ENVIRONMENT_SPECIFIC_KEYS_MAX, Settings};
 use domain::proposal::Rule;
 use domain::state::Feature;
 use domain::syntax;
@@ -53,7 +53,7 @@ impl Services {
             .namespaces
             .all()
             .into_iter()
-            .filter(|one| rights.can_read_in(&one.id));
+            .filter(|one| rights.can_read_namespace(&one.id));
         let shown = readable.map(|namespace| {
             let settings = documents.get::<Settings>(&namespace.id);
             let syntax = documents.get::<syntax::Rules>(&namespace.id);
@@ -63,7 +63,7 @@ impl Services {
                 errors: errors.into_iter().flatten().map(ToString::to_string).collect(),
                 settings: settings.ok().flatten().unwrap_or_default(),
                 syntax: syntax.ok().flatten().unwrap_or_default(),
-                rules: rules.of(&namespace.id).to_vec(),
+                rules: rules.for_namespace(&namespace.id).to_vec(),
             }
         });
         shown.collect()
@@ -87,10 +87,10 @@ impl Services {
                 AccessRequirement::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write)
             }
         };
-        self.access.allow(caller, &needs)?;
+        self.access.check_caller_permission(caller, &needs)?;
         self.configs
             .log
-            .require(Feature::NamespaceSettings, "namespace settings need")?;
+            .require_feature(Feature::NamespaceSettings, "namespace settings need")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed
@@ -103,16 +103,16 @@ impl Services {
         }
         let documents = self.documents();
         let changed = documents.update::<Settings>(caller, namespace, |seen| {
-            let mut settings = match documents::value::<Settings>(seen) {
+            let mut settings = match documents::parse_document::<Settings>(seen) {
                 Err(_) if change.colour.is_some() => Settings::default(),
                 stored => stored?.unwrap_or_default(),
             };
             settings.colour = change.colour.unwrap_or(settings.colour);
             settings.may_differ.retain(|key| !change.forbidden.contains(key));
             settings.may_differ.extend(change.allowed.iter().cloned());
-            if settings.may_differ.len() > KEYS_MAX {
+            if settings.may_differ.len() > ENVIRONMENT_SPECIFIC_KEYS_MAX {
                 return Err(Error::Invalid(format!(
-                    "at most {KEYS_MAX} keys per namespace can be marked as allowed to differ"
+                    "at most {ENVIRONMENT_SPECIFIC_KEYS_MAX} keys per namespace can be marked as allowed to differ"
                 )));
             }
             Ok(Some(settings).filter(|settings| *settings != Settings::default()))

@@ -9,10 +9,10 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::{ServiceRegistry, wrong_kind};
+use super::{ServiceRegistry, wrong_kind_error};
 use crate::service::base::bugs;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unexpected;
+use crate::service::base::outcome::unexpected_outcome_error;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,
@@ -29,8 +29,8 @@ const JSON_BYTES_MAX: usize = 4_096;
 ///
 /// # Errors
 /// The type of the selector is unknown.
-pub fn selector(json: &str) -> Result<Box<str>> {
-    let unknown = || rejection(NamingRejection::Selector, "not match any type of selector!");
+pub fn validate_selector(json: &str) -> Result<Box<str>> {
+    let unknown = || naming_rejection_error(NamingRejection::Selector, "not match any type of selector!");
     let json = json.trim();
     if json.is_empty() {
         return Ok(Box::default());
@@ -46,7 +46,7 @@ pub fn selector(json: &str) -> Result<Box<str>> {
 ///
 /// # Errors
 /// The health checker is invalid.
-pub fn checker(json: &str) -> Result<Box<str>> {
+pub fn validate_health_checker(json: &str) -> Result<Box<str>> {
     let json = json.trim();
     if json.len() > JSON_BYTES_MAX {
         return Err(Error::Invalid(format!(
@@ -82,15 +82,15 @@ impl ServiceRegistry {
         healthy: bool,
         caller: &Caller,
     ) -> Result<()> {
-        let named = service.grouped().to_owned();
+        let named = service.grouped_name().to_owned();
         if self.kind(&service) == Some(Kind::Ephemeral) {
-            return Err(wrong_kind(&named, Kind::Ephemeral));
+            return Err(wrong_kind_error(&named, Kind::Ephemeral));
         }
         let persistent = StoredInstance {
             instance: Arc::new(instance),
             healthy,
         };
-        if bugs::persistent(&self.discovery, &service, &endpoint, &persistent) {
+        if bugs::inject_persistent_instance_bug(&self.discovery, &service, &endpoint, &persistent) {
             return Ok(());
         }
         // An address has one instance per service (nacos-protocol.md, "Data model"). Its previous instance in another
@@ -109,8 +109,10 @@ impl ServiceRegistry {
                 }
                 Ok(())
             }
-            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Ephemeral)),
-            other => Err(unexpected(other)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => {
+                Err(wrong_kind_error(&named, Kind::Ephemeral))
+            }
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -124,11 +126,11 @@ impl ServiceRegistry {
         mut endpoint: Endpoint,
         caller: &Caller,
     ) -> Result<()> {
-        bugs::deregistration(&mut endpoint);
+        bugs::inject_deregistration_bug(&mut endpoint);
         let command = Command::Naming(NamingCommand::InstanceRemove { service, endpoint });
         match self.log.propose(caller, command).await? {
             Outcome::NamingChanged(_) => Ok(()),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -143,9 +145,9 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         check_threshold(&set)?;
-        let exists = rejection(
+        let exists = naming_rejection_error(
             NamingRejection::ServiceExists,
-            format!("specified service {} already exists!", service.grouped()),
+            format!("specified service {} already exists!", service.grouped_name()),
         );
         if self.kind(&service).is_some() {
             return Err(exists);
@@ -160,7 +162,7 @@ impl ServiceRegistry {
         {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::Exists) => Err(exists),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -175,7 +177,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         check_threshold(&set)?;
-        let named = service.grouped().to_owned();
+        let named = service.grouped_name().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
             return Err(service_not_found(&service));
         };
@@ -189,8 +191,10 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
-            other => Err(unexpected(other)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => {
+                Err(wrong_kind_error(&named, Kind::Persistent))
+            }
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -200,11 +204,11 @@ impl ServiceRegistry {
     /// The service does not exist or has instances; otherwise as for any write.
     pub async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
         let missing = service_not_found(&service);
-        let not_empty = rejection(
+        let not_empty = naming_rejection_error(
             NamingRejection::ServiceNotEmpty,
             format!(
                 "Service {} is not empty, can't be delete. Please unregister instance first",
-                service.grouped()
+                service.grouped_name()
             ),
         );
         let Some(kind) = self.listed_kind(&service) else {
@@ -234,7 +238,7 @@ impl ServiceRegistry {
             {
                 // Another request may have created it in the meantime.
                 Outcome::NamingDone | Outcome::NamingRefused(ServiceRejection::Exists) => {}
-                other => return Err(unexpected(other)),
+                other => return Err(unexpected_outcome_error(other)),
             }
         }
         match self
@@ -245,7 +249,7 @@ impl ServiceRegistry {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::Missing) => Err(missing),
             Outcome::NamingRefused(ServiceRejection::NotEmpty) => Err(not_empty),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -261,9 +265,9 @@ impl ServiceRegistry {
         set: ClusterMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        let named = service.grouped().to_owned();
+        let named = service.grouped_name().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
-            return Err(rejection(
+            return Err(naming_rejection_error(
                 NamingRejection::Other,
                 format!("service not found:{named}"),
             ));
@@ -276,8 +280,10 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(ServiceRejection::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
-            other => Err(unexpected(other)),
+            Outcome::NamingRefused(ServiceRejection::WrongKind) => {
+                Err(wrong_kind_error(&named, Kind::Persistent))
+            }
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -298,12 +304,12 @@ impl ServiceRegistry {
         if let (Some(holds), Some(meant)) = (kind, meant)
             && holds != meant
         {
-            return Err(wrong_kind(service.grouped(), holds));
+            return Err(wrong_kind_error(service.grouped_name(), holds));
         }
         if kind.is_none() {
             let namespace = service.namespace_id();
             // The message is copied from Nacos, including the fields of a Java class.
-            return Err(rejection(
+            return Err(naming_rejection_error(
                 NamingRejection::Instance,
                 format!(
                     "service not found, namespace: {0}, service: Service{{namespace='{0}', group='{1}', name='{2}', \
@@ -320,7 +326,7 @@ impl ServiceRegistry {
             metadata: MetadataPatch::Set(instance.metadata),
             ..OverridePatch::default()
         };
-        let place = self.place_of(&service, &endpoint);
+        let place = self.stored_endpoint(&service, &endpoint);
         self.put_override(&service, place, patch, caller).await
     }
 
@@ -335,7 +341,7 @@ impl ServiceRegistry {
         patch: OverridePatch,
         caller: &Caller,
     ) -> Result<()> {
-        let endpoint = self.place_of(&service, &endpoint);
+        let endpoint = self.stored_endpoint(&service, &endpoint);
         let known = self
             .discovery
             .with_registry(|registry, _| registry.instance(&service, &endpoint).is_some());
@@ -372,7 +378,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// As for any write. If there are more than [`NAMING_BATCH_MAX`], some may have been changed.
-    pub async fn batch_metadata(
+    pub async fn update_metadata_batch(
         &self,
         service: ServiceKey,
         chosen: InstanceSelection,
@@ -413,7 +419,7 @@ impl ServiceRegistry {
             } else {
                 &place.cluster
             });
-            let overlay = registry.overlay(&service);
+            let overlay = registry.operator_settings(&service);
             let set = overlay.and_then(|overlay| overlay.clusters.get(&cluster));
             let is_none = |set: &ClusterMetadata| matches!(Checker::parse(&set.checker), Ok(Checker::None));
             (place, cluster, set.is_some_and(is_none))
@@ -423,17 +429,17 @@ impl ServiceRegistry {
         // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
-            return Err(rejection(
+            return Err(naming_rejection_error(
                 NamingRejection::Checked,
                 format!(
                     "health check is still working, service: {}, cluster: {cluster}",
-                    service.grouped(),
+                    service.grouped_name(),
                 ),
             ));
         }
         if is_ephemeral {
-            let named = service.grouped();
-            return Err(rejection(
+            let named = service.grouped_name();
+            return Err(naming_rejection_error(
                 NamingRejection::Checked,
                 format!(
                     "{named} has ephemeral instances: their health depends on their clients and cannot be set \
@@ -444,7 +450,7 @@ impl ServiceRegistry {
         let command = Command::Naming(NamingCommand::Health(vec![(service, place, healthy)]));
         match self.log.propose(caller, command).await? {
             Outcome::NamingChanged(_) => Ok(()),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
@@ -466,15 +472,16 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(refusal @ ServiceRejection::TooLarge) => {
-                Err(rejection(NamingRejection::Instance, refusal.to_string()))
-            }
-            other => Err(unexpected(other)),
+            Outcome::NamingRefused(refusal @ ServiceRejection::TooLarge) => Err(naming_rejection_error(
+                NamingRejection::Instance,
+                refusal.to_string(),
+            )),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 
     /// Returns the endpoint under which the registry stores an instance, whose address may be spelled differently.
-    fn place_of(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
+    fn stored_endpoint(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
             .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
@@ -487,7 +494,8 @@ impl ServiceRegistry {
 
     /// The kind of instances of a service; `None` for one without instances and settings.
     pub(in crate::service) fn kind(&self, service: &ServiceKey) -> Option<Kind> {
-        self.discovery.with_registry(|registry, _| registry.kind(service))
+        self.discovery
+            .with_registry(|registry, _| registry.service_kind(service))
     }
 
     fn selected_instances(&self, service: &ServiceKey, chosen: &InstanceSelection) -> Vec<(Endpoint, Kind)> {
@@ -499,7 +507,7 @@ impl ServiceRegistry {
             .discovery
             .with_registry(|registry, _| registry.view(service, &everything));
         let hosts = view.unwrap_or_default().hosts.into_iter();
-        let hosts = hosts.map(|(endpoint, seen)| (endpoint, Kind::of(seen.ephemeral)));
+        let hosts = hosts.map(|(endpoint, seen)| (endpoint, Kind::from_ephemeral(seen.ephemeral)));
         hosts
             .filter(|(endpoint, kind)| {
                 chosen.kind.is_none_or(|wanted| wanted == *kind)
@@ -512,7 +520,7 @@ impl ServiceRegistry {
     }
 }
 
-fn rejection(refusal: NamingRejection, text: impl Into<String>) -> Error {
+fn naming_rejection_error(refusal: NamingRejection, text: impl Into<String>) -> Error {
     Error::Naming {
         refusal,
         text: text.into(),
@@ -520,9 +528,9 @@ fn rejection(refusal: NamingRejection, text: impl Into<String>) -> Error {
 }
 
 fn service_not_found(service: &ServiceKey) -> Error {
-    rejection(
+    naming_rejection_error(
         NamingRejection::NoService,
-        format!("service {} not found!", service.grouped()),
+        format!("service {} not found!", service.grouped_name()),
     )
 }
 
@@ -542,11 +550,14 @@ mod tests {
 
     #[test]
     fn selector_type_must_be_known() {
-        assert_eq!(selector(" "), Ok(Box::default()));
-        assert_eq!(selector("{\"type\":\"none\"}"), Ok("{\"type\":\"none\"}".into()));
-        assert!(selector("{\"type\":\"label\",\"expression\":\"\"}").is_ok());
+        assert_eq!(validate_selector(" "), Ok(Box::default()));
+        assert_eq!(
+            validate_selector("{\"type\":\"none\"}"),
+            Ok("{\"type\":\"none\"}".into())
+        );
+        assert!(validate_selector("{\"type\":\"label\",\"expression\":\"\"}").is_ok());
         for unknown in ["{}", "{\"type\":\"nosuch\"}", "nope", "[]", "{\"type\":1}"] {
-            let Err(Error::Naming { refusal, text }) = selector(unknown) else {
+            let Err(Error::Naming { refusal, text }) = validate_selector(unknown) else {
                 panic!("{unknown} was taken")
             };
             assert_eq!(
@@ -558,12 +569,15 @@ mod tests {
 
     #[test]
     fn only_runnable_checkers_are_accepted() {
-        assert!(checker("{\"type\":\"TCP\"}").is_ok());
-        assert!(matches!(checker("{\"type\":\"NOSUCH\"}"), Err(Error::Invalid(_))));
+        assert!(validate_health_checker("{\"type\":\"TCP\"}").is_ok());
+        assert!(matches!(
+            validate_health_checker("{\"type\":\"NOSUCH\"}"),
+            Err(Error::Invalid(_))
+        ));
         let long = format!(
             "{{\"type\":\"HTTP\",\"path\":\"/{}\"}}",
             "x".repeat(JSON_BYTES_MAX)
         );
-        assert!(matches!(checker(&long), Err(Error::Invalid(_))));
+        assert!(matches!(validate_health_checker(&long), Err(Error::Invalid(_))));
     }
 }

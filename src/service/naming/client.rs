@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::proxied::ProxiedClients;
 use super::subscribers::Subscribers;
-use super::wrong_kind;
+use super::wrong_kind_error;
 use crate::service::base::bugs;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Stamp};
@@ -33,7 +33,7 @@ use engine::shutdown::Shutdown;
 /// Maximum number of instances of a connection. Programs that mirror another registry have thousands.
 pub const INSTANCES_PER_CONNECTION_MAX: usize = 100_000;
 /// Maximum number of instances in a batch. All of them are written under one lock, in about 2 µs each.
-pub const BATCH_MAX: usize = 10_000;
+pub const BATCH_INSTANCES_MAX: usize = 10_000;
 /// Number of instances of a closed connection that are removed under one lock, in about 2 µs each.
 const REMOVAL_BATCH_SIZE: usize = 1_000;
 /// Pause between two removal batches, so that other tasks can take the lock.
@@ -41,7 +41,7 @@ const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
 /// Time for which the instances of a client that has moved stay listed. SDKs register them again within 3 s.
 const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
-pub const SUBSCRIBED_MAX: usize = 100_000;
+pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
 
 /// SDKs that use the subscribe response. Nacos pushes a service after each subscription, and many clients rely on that;
 /// these SDKs were tested to work without that push.
@@ -84,14 +84,14 @@ struct Subscription {
 
 impl Subscribers {
     /// Registers a connection without instances and subscriptions. No other connection may use its ID before
-    /// [`NamingClient::leave`] was called.
-    pub fn open(&self, who: NamingClientInfo) -> NamingClient {
+    /// [`NamingClient::on_disconnect`] was called.
+    pub fn open_client(&self, who: NamingClientInfo) -> NamingClient {
         NamingClient::new(&self.registry.discovery, &self.naming_push, &self.stopping, who)
     }
 
     /// Records that a naming client has connected with this ID. It may have been connected to another node, or to this
     /// one before a restart.
-    pub fn client_connected(&self, id: &str) {
+    pub fn on_client_connected(&self, id: &str) {
         self.registry
             .discovery
             .update(|registry, now_ms| registry.on_client_connected(now_ms, id));
@@ -101,9 +101,14 @@ impl Subscribers {
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn list(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Result<SharedJson> {
-        self.registry.is_ready_for(service)?;
-        Ok(self.registry.discovery.list(service, filter, form))
+    pub fn service_json(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        form: ResponseFormat,
+    ) -> Result<SharedJson> {
+        self.registry.check_service_readable(service)?;
+        Ok(self.registry.discovery.query_shared_json(service, filter, form))
     }
 
     /// The subscriptions of clients, and the pushes to them.
@@ -125,7 +130,7 @@ impl NamingClient {
             stopping: stopping.clone(),
             form: ResponseFormat::for_grpc_client(&who.agent),
             opened: clock::now(),
-            watch: push.open(who),
+            watch: push.register_client(who),
             has_deregistered: AtomicBool::new(false),
             is_moving: AtomicBool::new(false),
             subscriptions: Mutex::default(),
@@ -138,9 +143,9 @@ impl NamingClient {
     /// # Errors
     /// The service has persistent instances, or there are too many instances; nothing is changed.
     pub fn register(&self, service: &ServiceKey, mut set: Vec<(Endpoint, Instance, bool)>) -> Result<()> {
-        if set.len() > BATCH_MAX {
+        if set.len() > BATCH_INSTANCES_MAX {
             return Err(Error::Invalid(format!(
-                "a batch can contain at most {BATCH_MAX} instances, got {}",
+                "a batch can contain at most {BATCH_INSTANCES_MAX} instances, got {}",
                 set.len()
             )));
         }
@@ -158,17 +163,17 @@ impl NamingClient {
                     "this node or this connection has reached its instance limit".to_owned(),
                 ));
             }
-            if bugs::batch(registry, now_ms, &self.id, service, &mut set) {
+            if bugs::inject_batch_registration_bug(registry, now_ms, &self.id, service, &mut set) {
                 return Ok(());
             }
-            let done = registry.register_set(now_ms, &self.id, service, set);
-            done.map_err(|wrong| wrong_kind(service.grouped(), wrong.holds))
+            let done = registry.register_instance_batch(now_ms, &self.id, service, set);
+            done.map_err(|wrong| wrong_kind_error(service.grouped_name(), wrong.holds))
         })
     }
 
     /// Deregisters an instance, even if this node does not know it.
     pub fn deregister(&self, service: &ServiceKey, mut endpoint: Endpoint) {
-        bugs::deregistration(&mut endpoint);
+        bugs::inject_deregistration_bug(&mut endpoint);
         self.has_deregistered.store(true, Relaxed);
         self.discovery
             .update(|registry, now_ms| registry.deregister_grpc(now_ms, &self.id, service, &endpoint));
@@ -176,9 +181,9 @@ impl NamingClient {
 
     /// Re-registers this connection's instances where tombstones from other nodes hide them. Call this when the client
     /// has proved that it is alive.
-    pub(in crate::service) fn reassert(&self) {
+    pub(in crate::service) fn reregister_hidden_instances(&self) {
         self.discovery
-            .update(|registry, now_ms| registry.reregister_hidden(now_ms, &self.id));
+            .update(|registry, now_ms| registry.reregister_hidden_instances(now_ms, &self.id));
     }
 
     /// Subscribes to a service, or changes the clusters of a subscription. Returns the current JSON of the service;
@@ -239,12 +244,12 @@ impl NamingClient {
     }
 
     fn add_subscription(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
-        self.withheld().remove(service);
+        self.lock_denied_subscriptions().remove(service);
         self.discovery
             .update(|registry, now_ms| registry.on_client_restoring(now_ms, &self.id));
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
-        let is_full = subscriptions.len() >= SUBSCRIBED_MAX;
+        let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
         // Most clients request the same clusters in all subscriptions.
         let filter = match subscriptions.values().next() {
             Some(other) if *other.filter == *filter => Arc::clone(&other.filter),
@@ -284,7 +289,7 @@ impl NamingClient {
 
     /// Ends a subscription.
     pub fn unsubscribe(&self, service: &ServiceKey) {
-        self.withheld().remove(service);
+        self.lock_denied_subscriptions().remove(service);
         self.take_subscription(service);
     }
 
@@ -295,14 +300,14 @@ impl NamingClient {
     }
 
     /// Services that the connection subscribes to.
-    pub fn services(&self) -> Vec<ServiceKey> {
+    pub fn subscribed_services(&self) -> Vec<ServiceKey> {
         self.subscriptions().keys().cloned().collect()
     }
 
     /// Services in which the connection has registered instances.
-    pub fn registered(&self) -> Vec<ServiceKey> {
+    pub fn registered_services(&self) -> Vec<ServiceKey> {
         self.discovery
-            .with_registry(|registry, _| registry.services_of(&self.id))
+            .with_registry(|registry, _| registry.services_of_connection(&self.id))
     }
 
     /// Number of subscriptions.
@@ -315,13 +320,13 @@ impl NamingClient {
     /// NOTE: instances are not removed if this node is shutting down. Its clients then register on other nodes
     /// immediately, while peers keep their replicas of the instances for the grace period. Subscribers therefore always
     /// see the instances.
-    pub fn leave(&self) {
+    pub fn on_disconnect(&self) {
         self.end_subscriptions();
         if self.stopping.has_begun() || bugs::keeps_instances() {
             return;
         }
         match self.is_moving.load(Relaxed) {
-            true => self.hold_during_move(),
+            true => self.retain_instances_during_move(),
             false => self.remove_instances(),
         }
     }
@@ -331,31 +336,31 @@ impl NamingClient {
         self.is_moving.store(true, Relaxed);
     }
 
-    fn hold_during_move(&self) {
+    fn retain_instances_during_move(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
-        discovery.update(|registry, now_ms| registry.hold(now_ms, &id));
+        discovery.update(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
         self.stopping.spawn_while_running(async move {
             tokio::time::sleep(MOVE_GRACE).await;
-            while discovery.update(|registry, now_ms| registry.release_some(now_ms, &id)) {
+            while discovery.update(|registry, now_ms| registry.release_retained_batch(now_ms, &id)) {
                 tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
             }
         });
     }
 
-    /// Like [`NamingClient::leave`], for a connection from a configured proxy. Its instances are kept for a grace
+    /// Like [`NamingClient::on_disconnect`], for a connection from a configured proxy. Its instances are kept for a grace
     /// period.
-    pub fn leave_via_proxy(&self, proxied: &ProxiedClients, proxy: IpAddr) {
+    pub fn on_proxy_disconnect(&self, proxied: &ProxiedClients, proxy: IpAddr) {
         let keeps_some = self
             .discovery
             .with_registry(|registry, _| registry.instance_count_of_connection(&self.id) > 0);
         let is_expected =
             self.is_moving.load(Relaxed) || (!keeps_some && self.has_deregistered.load(Relaxed));
         if self.stopping.has_begun() || is_expected {
-            proxied.ended(proxy, None);
-            return self.leave();
+            proxied.on_connection_closed(proxy, None);
+            return self.on_disconnect();
         }
         self.end_subscriptions();
-        proxied.ended(proxy, Some(&self.id));
+        proxied.on_connection_closed(proxy, Some(&self.id));
     }
 
     fn end_subscriptions(&self) {
@@ -372,7 +377,8 @@ impl NamingClient {
     fn remove_instances(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         let some = move || {
-            discovery.update(|registry, now_ms| registry.disconnect_some(now_ms, &id, REMOVAL_BATCH_SIZE))
+            discovery
+                .update(|registry, now_ms| registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE))
         };
         if some() {
             self.stopping.spawn_while_running(async move {
@@ -388,8 +394,8 @@ impl NamingClient {
     }
 
     /// True once this node knows all instances of a service.
-    pub(in crate::service) fn registry_is_ready_for(&self, service: &ServiceKey) -> bool {
-        self.discovery.readiness_of(service) == Readiness::Ready
+    pub(in crate::service) fn is_service_loaded(&self, service: &ServiceKey) -> bool {
+        self.discovery.service_readiness(service) == Readiness::Ready
     }
 
     pub(in crate::service) fn watcher(&self) -> &Arc<NamingWatcher> {
@@ -410,7 +416,8 @@ impl NamingClient {
             let subscription = subscriptions.get(service)?;
             (Arc::clone(&subscription.filter), subscription.known)
         };
-        self.discovery.update_since(service, &filter, self.form, known)
+        self.discovery
+            .update_for_subscriber(service, &filter, self.form, known)
     }
 
     /// Records that the client knows this state of the service.

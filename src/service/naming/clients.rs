@@ -49,7 +49,7 @@ pub(in crate::service) struct NamingClientReport {
 }
 
 impl NamingClientReport {
-    fn who(&self, id: &str) -> Option<NamingClientInfo> {
+    fn client_info(&self, id: &str) -> Option<NamingClientInfo> {
         self.is_connected.then(|| NamingClientInfo {
             id: id.into(),
             ip: self.ip.as_str().into(),
@@ -73,7 +73,7 @@ impl Subscribers {
         );
         self.registry.scan_all(|registry, service| {
             let publishers = registry.publishers(service);
-            ids.extend(publishers.map(|(endpoint, publisher, _)| id_of(endpoint, &publisher)));
+            ids.extend(publishers.map(|(endpoint, publisher, _)| publisher_client_id(endpoint, &publisher)));
         });
         ids
     }
@@ -83,16 +83,16 @@ impl Subscribers {
     /// # Errors
     /// There is no client with this ID.
     pub fn client_view(&self, id: &str) -> Result<NamingClientView> {
-        let mut who = self.watcher_of(id).map(|watcher| watcher.who.clone());
-        let published = self.find_published(id);
+        let mut who = self.find_watcher(id).map(|watcher| watcher.who.clone());
+        let published = self.find_published_instances(id);
         let newest = published.iter().map(|(_, _, since)| since.0).max();
         let is_connection = !id.ends_with("#true") && !id.ends_with("#false");
-        if who.is_none() && (is_connection || (newest.is_none() && !self.is_listening(id))) {
+        if who.is_none() && (is_connection || (newest.is_none() && !self.is_udp_subscriber(id))) {
             let elsewhere = self.remote_client(id);
             if newest.is_none() && elsewhere.is_none() {
                 return Err(client_not_found(id));
             }
-            who = elsewhere.and_then(|client| client.who(id));
+            who = elsewhere.and_then(|client| client.client_info(id));
         }
         Ok(NamingClientView {
             id: id.to_owned(),
@@ -107,8 +107,8 @@ impl Subscribers {
     ///
     /// # Errors
     /// There is no client with this ID.
-    pub fn published_by(&self, id: &str) -> Result<Vec<(ServiceKey, Endpoint)>> {
-        let published = self.find_published(id);
+    pub fn published_instances(&self, id: &str) -> Result<Vec<(ServiceKey, Endpoint)>> {
+        let published = self.find_published_instances(id);
         if published.is_empty() {
             self.client_view(id)?;
         }
@@ -124,9 +124,9 @@ impl Subscribers {
     /// # Errors
     /// There is no client with this ID, or it is connected to another node and subscribes to more services than that
     /// node can list.
-    pub fn subscribed_by(&self, id: &str) -> Result<Vec<(ServiceKey, NamingClientInfo)>> {
-        if let Some(watcher) = self.watcher_of(id) {
-            let services = self.naming_push.subscribed_by(id).into_iter();
+    pub fn subscribed_services(&self, id: &str) -> Result<Vec<(ServiceKey, NamingClientInfo)>> {
+        if let Some(watcher) = self.find_watcher(id) {
+            let services = self.naming_push.subscribed_services(id).into_iter();
             return Ok(services.map(|service| (service, watcher.who.clone())).collect());
         }
         let elsewhere = self.remote_client(id).unwrap_or_default();
@@ -136,7 +136,7 @@ impl Subscribers {
                  connected to"
             )));
         }
-        let Some(who) = elsewhere.who(id) else {
+        let Some(who) = elsewhere.client_info(id) else {
             // Subscriptions of HTTP clients are only stored by service.
             return self.client_view(id).map(|_| Vec::new());
         };
@@ -161,12 +161,12 @@ impl Subscribers {
 
     /// A client of this node, for reporting to a peer.
     pub(in crate::service) fn local_client(&self, id: &str) -> Option<NamingClientReport> {
-        let Some(watcher) = self.watcher_of(id) else {
-            return self.is_listening(id).then(NamingClientReport::default);
+        let Some(watcher) = self.find_watcher(id) else {
+            return self.is_udp_subscriber(id).then(NamingClientReport::default);
         };
         let mut bytes = 0;
         let mut services = Vec::new();
-        let mut all = self.naming_push.subscribed_by(id).into_iter();
+        let mut all = self.naming_push.subscribed_services(id).into_iter();
         let is_cut = all.any(|service| {
             let names = (service.namespace(), service.group(), service.name());
             bytes += 20 + names.0.len() + names.1.len() + names.2.len();
@@ -186,7 +186,7 @@ impl Subscribers {
     }
 
     /// Clients that have registered an instance of a service, optionally only those with an address and a port.
-    pub fn publishers_of(
+    pub fn service_publishers(
         &self,
         service: &ServiceKey,
         ip: Option<&str>,
@@ -199,39 +199,39 @@ impl Subscribers {
                     && port.is_none_or(|port| endpoint.port == port)
             });
             meant
-                .map(|(endpoint, publisher, _)| (id_of(endpoint, &publisher), endpoint.clone()))
+                .map(|(endpoint, publisher, _)| (publisher_client_id(endpoint, &publisher), endpoint.clone()))
                 .collect()
         });
         found.into_iter().collect()
     }
 
     /// Subscribers of a service on this node, optionally only those with an address and a port.
-    pub fn subscribers_at(
+    pub fn service_subscribers(
         &self,
         service: &ServiceKey,
         ip: Option<&str>,
         port: Option<u16>,
     ) -> Vec<Subscriber> {
-        let mut all = self.of(service);
+        let mut all = self.sorted_local_subscribers(service);
         all.retain(|one| {
             ip.is_none_or(|ip| address::same_host(&one.ip, ip)) && port.is_none_or(|port| one.port == port)
         });
         all
     }
 
-    fn watcher_of(&self, id: &str) -> Option<Arc<NamingWatcher>> {
+    fn find_watcher(&self, id: &str) -> Option<Arc<NamingWatcher>> {
         let mut watchers = self.naming_push.watchers().into_iter();
         watchers.find(|watcher| *watcher.who.id == *id)
     }
 
-    fn is_listening(&self, id: &str) -> bool {
+    fn is_udp_subscriber(&self, id: &str) -> bool {
         let targets = self.udp_push.targets(clock::now());
         targets
             .iter()
             .any(|target| heartbeat_client_id(target.ip(), target.port()) == id)
     }
 
-    fn find_published(&self, id: &str) -> Vec<(ServiceKey, Endpoint, Stamp)> {
+    fn find_published_instances(&self, id: &str) -> Vec<(ServiceKey, Endpoint, Stamp)> {
         let mut found: Vec<(ServiceKey, Endpoint, Stamp)> = Vec::new();
         self.registry.scan_all(|registry, service| {
             for (endpoint, publisher, since) in registry.publishers(service) {
@@ -255,7 +255,7 @@ fn heartbeat_client_id(ip: impl std::fmt::Display, port: u16) -> String {
     format!("{ip}:{port}#true")
 }
 
-fn id_of(Endpoint { ip, port, .. }: &Endpoint, publisher: &Publisher) -> String {
+fn publisher_client_id(Endpoint { ip, port, .. }: &Endpoint, publisher: &Publisher) -> String {
     match publisher {
         Publisher::Beats => heartbeat_client_id(ip, *port),
         Publisher::Persistent => format!("{ip}:{port}#false"),
@@ -287,7 +287,7 @@ mod tests {
             (Publisher::Persistent, "10.0.0.1:80#false"),
             (connection, "1_10.0.0.1_80"),
         ] {
-            assert_eq!(id_of(&endpoint, &publisher), id);
+            assert_eq!(publisher_client_id(&endpoint, &publisher), id);
             assert!(has_client_id(&endpoint, &publisher, id), "{id}");
             for other in [
                 "",

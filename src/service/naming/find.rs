@@ -8,7 +8,7 @@ use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use domain::naming::{InstanceView, Registry};
 use engine::error::{Error, Result};
 
-use super::lists::{ListedService, ServiceFilter, ServiceState, Window};
+use super::lists::{ListRange, ListedService, ServiceFilter, ServiceState};
 
 /// Maximum number of instances that a partial address may match. A search with more results is rejected, since the list
 /// would be too long to read.
@@ -70,7 +70,7 @@ impl<'a> MachineFilter<'a> {
     /// Like [`MachineFilter::exact`] if the text is an IP address, with or without a port. Otherwise selects all whose
     /// `address:port` contains the text.
     pub fn from_search(text: &'a str) -> MachineFilter<'a> {
-        let is_whole = address::ip(address::split(text).0).is_some();
+        let is_whole = address::parse_ip(address::split_host_port(text).0).is_some();
         MachineFilter {
             text,
             is_whole,
@@ -88,7 +88,7 @@ impl<'a> MachineFilter<'a> {
 
     fn matches(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
         if self.is_whole {
-            let (host, port) = address::split(self.text);
+            let (host, port) = address::split_host_port(self.text);
             return port.is_none_or(|port| port == endpoint.port) && address::same_host(&endpoint.ip, host);
         }
         if self.text.is_empty() {
@@ -107,10 +107,10 @@ impl ServiceRegistry {
         &self,
         namespaces: &[NamespaceId],
         wanted: &ServiceFilter,
-        window: Window,
+        window: ListRange,
         visible: &VisibilityFilter,
     ) -> FoundServices {
-        let everything = Window {
+        let everything = ListRange {
             skip: 0,
             take: usize::MAX,
         };
@@ -132,7 +132,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There are more than `INSTANCES_MAX` instances, and the text is not a complete address.
-    pub fn instances_at(
+    pub fn find_machine_instances(
         &self,
         machines: MachineFilter<'_>,
         visible: &VisibilityFilter,
@@ -149,7 +149,7 @@ impl ServiceRegistry {
             // Nearly all services have no matching instance, so check that first.
             if found.len() > most
                 || !registry.endpoints(service).any(&mut matches)
-                || !visible.shows(&Resource::service(service))
+                || !visible.is_visible(&Resource::service(service))
             {
                 return;
             }
@@ -164,7 +164,7 @@ impl ServiceRegistry {
                 .count();
             for (endpoint, seen) in registry.instances(service) {
                 if is_meant(&seen) && matches(endpoint) {
-                    let set = registry.overlay(service);
+                    let set = registry.operator_settings(service);
                     let set = set.and_then(|set| set.instances.get(endpoint));
                     found.push(MachineInstance {
                         until_ms: set.and_then(|set| set.until_ms),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
 use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, Probes};
@@ -76,7 +76,11 @@ pub struct HealthReports {
 
 impl HealthReports {
     /// Creates the report service. `probes` runs the health checks of this node.
-    pub fn new(shared: &Shared, registry: Arc<ServiceRegistry>, probes: Arc<Probes>) -> HealthReports {
+    pub fn new(
+        shared: &SharedDependencies,
+        registry: Arc<ServiceRegistry>,
+        probes: Arc<Probes>,
+    ) -> HealthReports {
         HealthReports {
             registry,
             probes,
@@ -85,7 +89,7 @@ impl HealthReports {
     }
 
     /// The health reports of these instances from all nodes, in the same order.
-    pub async fn of(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
+    pub async fn cluster_reports(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
         let mut reports = self.local_reports(instances);
         if instances.is_empty() {
             return reports;
@@ -94,9 +98,9 @@ impl HealthReports {
         let asked = instances
             .iter()
             .take(QUERIED_INSTANCES_MAX)
-            .map(|(service, endpoint)| InstanceName::of(service, endpoint));
+            .map(|(service, endpoint)| InstanceName::from_key(service, endpoint));
         let asked = asked.take_while(|name| {
-            bytes += name.bytes();
+            bytes += name.size_bytes();
             bytes <= QUERY_BYTES_MAX
         });
         let question = PeerQuery::Health {
@@ -118,7 +122,7 @@ impl HealthReports {
     }
 
     /// True if this node lists the instance.
-    pub fn knows(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+    pub fn has_instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         self.registry
             .discovery
             .with_registry(|registry, _| registry.instance(service, endpoint).is_some())
@@ -142,7 +146,7 @@ impl HealthReports {
                         beat_age_ms: facts.beat_ms.map(age),
                         health_age_ms: facts.since_ms.map(age),
                         check: None,
-                        is_kept: registry.is_held(service, endpoint),
+                        is_kept: registry.is_instance_retained(service, endpoint),
                     })
                 }));
             });
@@ -206,6 +210,6 @@ mod tests {
     fn instance_names_round_trip() {
         let service = ServiceKey::new(&NamespaceId::new("dev"), "g", "s");
         let key = (service, Endpoint::new("10.0.0.1", 80, "c"));
-        assert_eq!(InstanceName::of(&key.0, &key.1).key(), key);
+        assert_eq!(InstanceName::from_key(&key.0, &key.1).key(), key);
     }
 }

@@ -19,26 +19,26 @@ use domain::naming::{ClusterMetadata, InstanceView, Registry, ServiceCounts, Ser
 use engine::error::{Error, NamingRejection, Result};
 
 /// Maximum size of a compiled regular expression.
-const EXPRESSION_BYTES_MAX: usize = 1 << 20;
+const REGEX_BYTES_MAX: usize = 1 << 20;
 
 /// Number of names that are visited under one lock.
 const SCAN_BATCH_SIZE: usize = 1_000;
 
 /// A range of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Window {
+pub struct ListRange {
     /// Number of elements before the range.
     pub skip: usize,
     /// Maximum number of elements in the range.
     pub take: usize,
 }
 
-impl Window {
+impl ListRange {
     /// The range for a 1-based page number. Lower numbers count as 1, as in Nacos.
-    pub fn of_page(number: i64, size: i64) -> Window {
+    pub fn from_page(number: i64, size: i64) -> ListRange {
         let from_one = |number: i64| usize::try_from(number).unwrap_or(0);
         let take = from_one(size);
-        Window {
+        ListRange {
             skip: from_one(number.saturating_sub(1)).saturating_mul(take),
             take,
         }
@@ -101,7 +101,7 @@ impl ListedService {
     pub fn state(&self) -> ServiceState {
         match &self.tally {
             tally if tally.instances > 0 && tally.serving == 0 => ServiceState::Down,
-            tally if tally.failing() > 0 => ServiceState::Failing,
+            tally if tally.unhealthy_online_count() > 0 => ServiceState::Failing,
             _ => ServiceState::Fine,
         }
     }
@@ -133,18 +133,18 @@ impl ServiceRegistry {
         &self,
         namespace: &NamespaceId,
         group: &str,
-        mut window: Window,
+        mut window: ListRange,
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ServiceKey>) {
-        bugs::page(&mut window.skip);
+        bugs::inject_paging_bug(&mut window.skip);
         self.discovery.with_registry(|registry, _| {
-            let Some(services) = registry.listed_in(namespace, group) else {
+            let Some(services) = registry.listed_services_in_group(namespace, group) else {
                 return (0, Vec::new());
             };
             if !visible.is_unrestricted() {
                 let seen = services
                     .iter()
-                    .filter(|service| visible.shows(&Resource::service(service)));
+                    .filter(|service| visible.is_visible(&Resource::service(service)));
                 let seen: Vec<_> = seen.collect();
                 let shown = seen.iter().skip(window.skip).take(window.take);
                 return (seen.len(), shown.copied().cloned().collect());
@@ -161,7 +161,7 @@ impl ServiceRegistry {
         page: PageRequest,
         visible: &VisibilityFilter,
     ) -> Page<ServiceKey> {
-        let window = Window {
+        let window = ListRange {
             skip: page.offset(),
             take: page.size,
         };
@@ -175,16 +175,18 @@ impl ServiceRegistry {
         &self,
         namespace: &NamespaceId,
         wanted: &ServiceFilter,
-        window: Window,
+        window: ListRange,
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ListedService>) {
         // A longer page is collected below, so that requests of clients are served in between.
         let is_short = window.take <= SCAN_BATCH_SIZE;
         if is_short && wanted.matches_all() && visible.is_unrestricted() {
             return self.discovery.with_registry(|registry, _| {
-                let shown = registry.listed_from(namespace, window.skip).take(window.take);
+                let shown = registry
+                    .listed_services_from_offset(namespace, window.skip)
+                    .take(window.take);
                 let shown = shown.map(|service| listed_service(registry, service));
-                (registry.listed_count_of(namespace), shown.collect())
+                (registry.listed_count_in_namespace(namespace), shown.collect())
             });
         }
         let (mut count, mut found) = (0, Vec::new());
@@ -192,7 +194,7 @@ impl ServiceRegistry {
         let instance = NameMatcher::new(&wanted.instance, wanted.ignores_case);
         self.scan(namespace, |registry, service| {
             if !is_named(service)
-                || !visible.shows(&Resource::service(service))
+                || !visible.is_visible(&Resource::service(service))
                 || !service_matches(registry, service, wanted, &instance)
             {
                 return;
@@ -207,7 +209,7 @@ impl ServiceRegistry {
 
     /// Names of services that contain `part` and that the client may see, in one namespace or in all. Visits all of
     /// them.
-    pub fn names_with(
+    pub fn find_service_names(
         &self,
         namespace: Option<&NamespaceId>,
         part: &str,
@@ -224,7 +226,7 @@ impl ServiceRegistry {
         let named = |namespace: NamespaceId| {
             let mut names = Vec::new();
             self.scan(&namespace, |_, service| {
-                if part.matches(service.grouped()) && visible.shows(&Resource::service(service)) {
+                if part.matches(service.grouped_name()) && visible.is_visible(&Resource::service(service)) {
                     names.push(service.clone());
                 }
             });
@@ -247,7 +249,7 @@ impl ServiceRegistry {
             let (seen, next) = self.discovery.with_registry(|registry, _| {
                 let (mut seen, mut next) = (0, None);
                 for service in registry
-                    .listed_after(namespace, last.as_ref())
+                    .listed_services_after_key(namespace, last.as_ref())
                     .take(SCAN_BATCH_SIZE)
                 {
                     visit(registry, service);
@@ -269,7 +271,7 @@ impl ServiceRegistry {
             if !registry.is_listed(service) {
                 return None;
             }
-            let overlay = registry.overlay(service).cloned().unwrap_or_default();
+            let overlay = registry.operator_settings(service).cloned().unwrap_or_default();
             let mut clusters = overlay.clusters;
             for (endpoint, _) in registry.instances(service) {
                 if !clusters.contains_key(&endpoint.cluster) {
@@ -298,7 +300,7 @@ impl ServiceRegistry {
             text: format!(
                 "service not found, namespace: {}, serviceName: {}",
                 service.namespace_id(),
-                service.grouped()
+                service.grouped_name()
             ),
         })
     }
@@ -311,18 +313,18 @@ impl ServiceRegistry {
         &self,
         service: &ServiceKey,
         cluster: Option<&str>,
-        window: Window,
+        window: ListRange,
     ) -> Result<(usize, Vec<ListedInstance>)> {
         self.discovery.with_registry(|registry, _| {
             if !registry.is_listed(service) {
-                let text = format!("service {} is not found!", service.grouped());
+                let text = format!("service {} is not found!", service.grouped_name());
                 return Err(Error::NotFound(text));
             }
             let is_meant = |endpoint: &Endpoint| cluster.is_none_or(|cluster| *endpoint.cluster == *cluster);
             let all = registry.instances(service);
             let found: Vec<_> = all.filter(|(place, _)| is_meant(place)).collect();
             let is_set = |cluster: &str| {
-                let overlay = registry.overlay(service);
+                let overlay = registry.operator_settings(service);
                 overlay.is_some_and(|overlay| overlay.clusters.contains_key(cluster))
             };
             if let Some(cluster) = cluster
@@ -359,7 +361,7 @@ fn service_matches(
     if wanted.instance.is_empty() {
         return !wanted.with_instances || instances.next().is_some();
     }
-    let (host, port) = address::split(&wanted.instance);
+    let (host, port) = address::split_host_port(&wanted.instance);
     instances.any(|(place, _)| {
         part.contains(&format!("{}:{}", place.ip, place.port))
             || (port.is_none_or(|port| port == place.port) && address::same_host(&place.ip, host))
@@ -368,9 +370,11 @@ fn service_matches(
 
 fn listed_service(registry: &Registry, service: &ServiceKey) -> ListedService {
     let set = registry
-        .overlay(service)
+        .operator_settings(service)
         .and_then(|overlay| overlay.service.as_ref());
-    let clusters = registry.overlay(service).map(|overlay| &overlay.clusters);
+    let clusters = registry
+        .operator_settings(service)
+        .map(|overlay| &overlay.clusters);
     let mut tally = registry.service_counts(service);
     // A cluster with settings counts even if it has no instances.
     if let Some(clusters) = clusters.filter(|clusters| !clusters.is_empty()) {
@@ -396,9 +400,9 @@ impl NameMatcher<'_> {
         // Dots occur in most names, and match the same names when treated literally.
         let is_expression = text.contains(['*', '+', '?', '|', '^', '$', '\\', '[', '(', '{']);
         let compile = || {
-            RegexBuilder::new(&with_wildcards(text))
+            RegexBuilder::new(&expand_wildcards(text))
                 .case_insensitive(ignores_case)
-                .size_limit(EXPRESSION_BYTES_MAX)
+                .size_limit(REGEX_BYTES_MAX)
                 .build()
         };
         NameMatcher {
@@ -428,7 +432,7 @@ impl NameMatcher<'_> {
 
 /// Most users write `order*` to mean any name that starts with `order`, but a regular expression would repeat the `r`.
 /// So `*` is a wildcard, unless it follows a dot, a group, a class or an escaped character.
-fn with_wildcards(text: &str) -> String {
+fn expand_wildcards(text: &str) -> String {
     let mut expression = String::with_capacity(text.len() + 8);
     let (mut may_repeat, mut is_escaped) = (false, false);
     for character in text.chars() {
@@ -466,13 +470,13 @@ mod tests {
 
     #[test]
     fn pages_begin_at_one() {
-        let window = |skip, take| Window { skip, take };
-        assert_eq!(Window::of_page(1, 10), window(0, 10));
-        assert_eq!(Window::of_page(3, 10), window(20, 10));
-        assert_eq!(Window::of_page(0, 10), window(0, 10));
-        assert_eq!(Window::of_page(-5, 10), window(0, 10));
-        assert_eq!(Window::of_page(2, -1), window(0, 0));
-        let most = Window::of_page(i64::MAX, i64::MAX);
+        let window = |skip, take| ListRange { skip, take };
+        assert_eq!(ListRange::from_page(1, 10), window(0, 10));
+        assert_eq!(ListRange::from_page(3, 10), window(20, 10));
+        assert_eq!(ListRange::from_page(0, 10), window(0, 10));
+        assert_eq!(ListRange::from_page(-5, 10), window(0, 10));
+        assert_eq!(ListRange::from_page(2, -1), window(0, 0));
+        let most = ListRange::from_page(i64::MAX, i64::MAX);
         assert_eq!(most.skip, usize::MAX, "past every end");
     }
 }

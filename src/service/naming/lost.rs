@@ -63,7 +63,7 @@ pub enum LossResolution {
 
 /// A service that was lost, possibly only temporarily.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Loss {
+pub struct ServiceLoss {
     /// The service, and when it was lost.
     pub lost: LostService,
     /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
@@ -79,7 +79,7 @@ struct LostList {
     services: BTreeMap<u64, LostService>,
     numbers: HashMap<ServiceKey, u64>,
     /// Losses that have ended, in the order of their ends. At most [`SERVICES_MAX`]; the oldest are dropped.
-    ended: VecDeque<Loss>,
+    ended: VecDeque<ServiceLoss>,
 }
 
 impl LostList {
@@ -110,7 +110,7 @@ impl LostList {
     }
 
     /// Removes a service because its loss has ended. A service that recovers immediately was never shown as lost.
-    fn end(&mut self, service: &ServiceKey, now_ms: i64, how: LossResolution) {
+    fn resolve_loss(&mut self, service: &ServiceKey, now_ms: i64, how: LossResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
         let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
@@ -121,12 +121,12 @@ impl LostList {
             self.ended.pop_front();
         }
         let end = Some((now_ms, how));
-        self.ended.push_back(Loss { lost, end });
+        self.ended.push_back(ServiceLoss { lost, end });
     }
 
     /// Losses since a time within the last day, including those that have ended, newest first.
-    fn since(&self, from_ms: i64, now_ms: i64) -> Vec<Loss> {
-        let open = self.still_lost(now_ms).map(|lost| Loss {
+    fn losses_since(&self, from_ms: i64, now_ms: i64) -> Vec<ServiceLoss> {
+        let open = self.unrecovered_services(now_ms).map(|lost| ServiceLoss {
             lost: lost.clone(),
             end: None,
         });
@@ -138,7 +138,7 @@ impl LostList {
     }
 
     /// Services that were lost longer ago than the grace period and have not recovered, newest first.
-    fn still_lost(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
+    fn unrecovered_services(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
         let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
         let latest_first = self.services.values().rev();
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
@@ -175,7 +175,7 @@ impl LostServices {
                 }
                 RegistryEvent::Appeared(service) => {
                     self.lock()
-                        .end(service, clock::wall_ms(), LossResolution::Returned);
+                        .resolve_loss(service, clock::wall_ms(), LossResolution::Returned);
                 }
                 _ => {}
             }
@@ -191,10 +191,10 @@ impl LostServices {
         is_named: impl Fn(&ServiceKey) -> bool,
     ) -> (Vec<LostService>, usize) {
         let list = self.lock();
-        let mut shown = list.still_lost(clock::wall_ms()).filter(|lost| {
+        let mut shown = list.unrecovered_services(clock::wall_ms()).filter(|lost| {
             namespaces.contains(&lost.service.namespace_id())
                 && is_named(&lost.service)
-                && visible.shows(&Resource::service(&lost.service))
+                && visible.is_visible(&Resource::service(&lost.service))
         });
         let latest: Vec<_> = shown.by_ref().take(SHOWN_MAX).cloned().collect();
         let count = latest.len() + shown.count();
@@ -203,9 +203,9 @@ impl LostServices {
 
     /// Losses since a given time that the caller may see, newest first, including those that have ended. Limited to one
     /// day and `LOSSES_MAX`.
-    pub fn since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<Loss> {
-        let mut all = self.lock().since(from_ms, clock::wall_ms());
-        all.retain(|loss| visible.shows(&Resource::service(&loss.lost.service)));
+    pub fn losses_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceLoss> {
+        let mut all = self.lock().losses_since(from_ms, clock::wall_ms());
+        all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));
         all.truncate(LOSSES_MAX);
         all
     }
@@ -213,14 +213,14 @@ impl LostServices {
     /// The lost services that have not recovered.
     pub fn names(&self) -> Vec<ServiceKey> {
         let list = self.lock();
-        let lost = list.still_lost(clock::wall_ms());
+        let lost = list.unrecovered_services(clock::wall_ms());
         lost.map(|lost| lost.service.clone()).collect()
     }
 
     /// Removes a service from the list of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
         self.lock()
-            .end(service, clock::wall_ms(), LossResolution::Dismissed);
+            .resolve_loss(service, clock::wall_ms(), LossResolution::Dismissed);
     }
 
     fn lock(&self) -> MutexGuard<'_, LostList> {
@@ -233,7 +233,7 @@ impl Subscribers {
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.others
-            .broadcast(&PeerQuery::DismissLost(NamedService::of(service)))
+            .broadcast(&PeerQuery::DismissLost(NamedService::from_key(service)))
             .await;
     }
 
@@ -245,7 +245,7 @@ impl Subscribers {
         loop {
             self.lost.changed.notified().await;
             tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
-            while let Some(lost) = self.uncounted() {
+            while let Some(lost) = self.next_without_subscriber_count() {
                 let count = self.cluster_subscribers(&lost.service, 0).await.count;
                 let configs = clients
                     .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
@@ -255,9 +255,9 @@ impl Subscribers {
         }
     }
 
-    fn uncounted(&self) -> Option<LostService> {
+    fn next_without_subscriber_count(&self) -> Option<LostService> {
         let list = self.lost.lock();
-        let mut shown = list.still_lost(clock::wall_ms()).take(SHOWN_MAX);
+        let mut shown = list.unrecovered_services(clock::wall_ms()).take(SHOWN_MAX);
         shown.find(|lost| lost.subscribers.is_none()).cloned()
     }
 }
@@ -272,12 +272,12 @@ mod tests {
         ServiceKey::new(&NamespaceId::default(), "g", name)
     }
 
-    fn last() -> Endpoint {
+    fn last_endpoint() -> Endpoint {
         Endpoint::new("10.0.0.1", 80, "DEFAULT")
     }
 
     fn names(list: &LostList, now_ms: i64) -> Vec<String> {
-        list.still_lost(now_ms)
+        list.unrecovered_services(now_ms)
             .map(|lost| lost.service.name().to_owned())
             .collect()
     }
@@ -285,20 +285,20 @@ mod tests {
     #[test]
     fn lost_service_is_shown_until_recovery_or_one_day() {
         let mut list = LostList::default();
-        list.add(service("a"), last(), 0);
+        list.add(service("a"), last_endpoint(), 0);
         assert_eq!(
             names(&list, RECONNECT_GRACE_MS - 1),
             [""; 0],
             "it may come back at once"
         );
-        list.add(service("b"), last(), 10);
-        list.add(service("c"), last(), 20);
+        list.add(service("b"), last_endpoint(), 10);
+        list.add(service("c"), last_endpoint(), 20);
         assert_eq!(names(&list, 20 + RECONNECT_GRACE_MS), ["c", "b", "a"]);
         list.remove(&service("b"));
-        list.add(service("a"), last(), 30);
+        list.add(service("a"), last_endpoint(), 30);
         assert_eq!(names(&list, 30 + RECONNECT_GRACE_MS), ["a", "c"], "lost again");
         assert_eq!(names(&list, 20 + RETENTION_MS), ["a"]);
-        list.add(service("d"), last(), 30 + RETENTION_MS);
+        list.add(service("d"), last_endpoint(), 30 + RETENTION_MS);
         assert_eq!((list.services.len(), list.numbers.len()), (1, 1));
     }
 
@@ -306,13 +306,13 @@ mod tests {
     fn ended_losses_are_kept_for_one_day() {
         let mut list = LostList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
-            list.add(service(name), last(), at_ms);
+            list.add(service(name), last_endpoint(), at_ms);
         }
-        list.end(&service("quick"), 21, LossResolution::Returned);
-        list.end(&service("a"), RECONNECT_GRACE_MS, LossResolution::Returned);
-        list.end(&service("b"), 10 + RECONNECT_GRACE_MS, LossResolution::Dismissed);
+        list.resolve_loss(&service("quick"), 21, LossResolution::Returned);
+        list.resolve_loss(&service("a"), RECONNECT_GRACE_MS, LossResolution::Returned);
+        list.resolve_loss(&service("b"), 10 + RECONNECT_GRACE_MS, LossResolution::Dismissed);
         let told = |from_ms, now_ms| -> Vec<_> {
-            let all = list.since(from_ms, now_ms).into_iter();
+            let all = list.losses_since(from_ms, now_ms).into_iter();
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
                 .collect()
         };
@@ -330,7 +330,7 @@ mod tests {
     fn list_is_bounded() {
         let mut list = LostList::default();
         for number in 0..SERVICES_MAX + 2 {
-            list.add(service(&number.to_string()), last(), 0);
+            list.add(service(&number.to_string()), last_endpoint(), 0);
         }
         assert_eq!(
             (list.services.len(), list.numbers.len()),
@@ -345,15 +345,15 @@ mod tests {
     #[test]
     fn subscribers_are_counted_once_for_each_loss() {
         let mut list = LostList::default();
-        list.add(service("a"), last(), 0);
+        list.add(service("a"), last_endpoint(), 0);
         list.set_details(&service("a"), 12, Vec::new());
         list.set_details(&service("gone"), 1, Vec::new());
         let counts = |list: &LostList| -> Vec<_> {
-            let shown = list.still_lost(RECONNECT_GRACE_MS);
+            let shown = list.unrecovered_services(RECONNECT_GRACE_MS);
             shown.map(|lost| lost.subscribers).collect()
         };
         assert_eq!(counts(&list), [Some(12)]);
-        list.add(service("a"), last(), 0);
+        list.add(service("a"), last_endpoint(), 0);
         assert_eq!(counts(&list), [None]);
     }
 
@@ -363,7 +363,7 @@ mod tests {
         let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
             service: service(name),
             is_deregistered,
-            last: last(),
+            last: last_endpoint(),
         };
         lost.on_events(&[vanished("a", false), vanished("b", true), vanished("c", false)]);
         lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
@@ -378,7 +378,8 @@ mod tests {
         let lost = LostServices::default();
         let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
         for number in 0..SHOWN_MAX + 3 {
-            lost.lock().add(service(&number.to_string()), last(), longer_ago);
+            lost.lock()
+                .add(service(&number.to_string()), last_endpoint(), longer_ago);
         }
         let (latest, count) =
             lost.list_visible(&VisibilityFilter::everything(), &[NamespaceId::default()], |_| {

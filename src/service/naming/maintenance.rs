@@ -23,7 +23,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<usize> {
         if until_ms.is_some() {
-            self.log.require(
+            self.log.require_feature(
                 Feature::TimedMaintenance,
                 "taking instances offline for a limited time needs",
             )?;
@@ -55,7 +55,7 @@ impl ServiceRegistry {
     /// Times at which these instances are re-enabled automatically, as Unix time in milliseconds.
     pub fn reenable_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
         self.discovery.with_registry(|registry, _| {
-            let set = registry.overlay(service);
+            let set = registry.operator_settings(service);
             let until = |place: &&Endpoint| set?.instances.get(*place)?.until_ms;
             places.iter().map(until).collect()
         })

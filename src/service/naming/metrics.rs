@@ -47,8 +47,8 @@ impl Subscribers {
         let (services, instances, connections, kept, own) =
             self.registry.discovery.with_registry(|registry, _| {
                 let (connections, kept) = registry.connection_counts();
-                let own = registry.own_records();
-                let (services, instances) = (registry.listed_count(), registry.instance_count());
+                let own = registry.own_record_count();
+                let (services, instances) = (registry.listed_service_count(), registry.instance_count());
                 (services, instances, connections, kept, own)
             });
         let mut of_services = Vec::new();
@@ -71,7 +71,7 @@ impl Subscribers {
             status: self.registry.status(),
             service_count: services,
             instance_count: instances,
-            subscribe_count: self.count(),
+            subscribe_count: self.subscription_count(),
             responsible_instance_count: own.min(instances - persistent.min(instances)) + checked,
             client_count: connections + beating + persistent,
             connection_based_client_count: connections,
@@ -89,7 +89,7 @@ impl Subscribers {
         let (services, instances) = self
             .registry
             .discovery
-            .with_registry(|registry, _| (registry.listed_count(), registry.instance_count()));
+            .with_registry(|registry, _| (registry.listed_service_count(), registry.instance_count()));
         let figures = self.registry.discovery.stats();
         for (family, value) in [
             (&names::NAMING_SERVICES, services),
@@ -102,10 +102,10 @@ impl Subscribers {
             (&names::DISTRO_PEERS, figures.distro.peers),
             (&names::DISTRO_ABSENT, figures.distro.absent),
         ] {
-            page.count(family, &[], value as u64);
+            page.add_integer(family, &[], value as u64);
         }
-        page.count(&names::DISTRO_BEHIND, &[], figures.distro.behind);
-        let ready = self.registry.is_ready().is_ok();
-        page.count(&names::NAMING_READY, &[], u64::from(ready));
+        page.add_integer(&names::DISTRO_BEHIND, &[], figures.distro.behind);
+        let ready = self.registry.check_readable().is_ok();
+        page.add_integer(&names::NAMING_READY, &[], u64::from(ready));
     }
 }

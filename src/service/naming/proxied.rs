@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::ServiceRegistry;
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::Subnet;
 use domain::overload::ProxyFailureDetector;
@@ -30,7 +30,7 @@ pub struct ProxiedClients {
 
 impl ProxiedClients {
     /// Creates the tracker with no clients.
-    pub fn new(shared: &Shared, registry: &ServiceRegistry) -> ProxiedClients {
+    pub fn new(shared: &SharedDependencies, registry: &ServiceRegistry) -> ProxiedClients {
         ProxiedClients {
             networks: registry.settings.keep_lost.clone(),
             proxies: Mutex::default(),
@@ -39,23 +39,23 @@ impl ProxiedClients {
         }
     }
 
-    /// Counts a new client if its connection comes from a configured proxy. If so, [`ProxiedClients::ended`] must be called
+    /// Counts a new client if its connection comes from a configured proxy. If so, [`ProxiedClients::on_connection_closed`] must be called
     /// later.
-    pub fn opened(&self, address: IpAddr) -> bool {
+    pub fn on_connection_opened(&self, address: IpAddr) -> bool {
         let is_proxy = self.networks.iter().any(|network| network.contains(address));
         if is_proxy {
-            self.proxies().opened(address);
+            self.lock_detector().on_connection_opened(address);
         }
         is_proxy
     }
 
     /// Records that a connection from a proxy has closed. `lost` is its ID if its instances must be kept.
-    pub fn ended(&self, proxy: IpAddr, lost: Option<&Arc<str>>) {
+    pub fn on_connection_closed(&self, proxy: IpAddr, lost: Option<&Arc<str>>) {
         if let Some(connection) = lost {
             self.discovery
-                .update(|registry, now_ms| registry.hold(now_ms, connection));
+                .update(|registry, now_ms| registry.retain_connection_instances(now_ms, connection));
         }
-        self.proxies().ended(proxy, lost.cloned());
+        self.lock_detector().on_connection_closed(proxy, lost.cloned());
     }
 
     /// Removes expired instances. Runs until its task is cancelled, or returns immediately if no proxy is configured.
@@ -63,25 +63,25 @@ impl ProxiedClients {
         while !self.networks.is_empty() {
             let before = clock::now();
             tokio::time::sleep(CHECK_INTERVAL).await;
-            let over = self.proxies().advance(clock::now() - before);
-            self.release(&over);
+            let over = self.lock_detector().advance_time(clock::now() - before);
+            self.release_instances(&over);
         }
     }
 
     /// Number of instances that this node keeps because their proxy has failed.
-    pub(in crate::service) fn kept_count(&self) -> usize {
-        let kept: Vec<_> = self.proxies().kept().cloned().collect();
-        self.count(&kept)
+    pub(in crate::service) fn retained_instance_count(&self) -> usize {
+        let kept: Vec<_> = self.lock_detector().retained_connections().cloned().collect();
+        self.count_instances(&kept)
     }
 
     /// The proxies that have failed within the last minute.
     pub(in crate::service) fn failed_proxies(&self) -> Vec<IpAddr> {
-        self.proxies().failed().collect()
+        self.lock_detector().failed_proxies().collect()
     }
 
     /// Removes the kept instances of all connected nodes. Returns their number.
-    pub async fn drop_kept_cluster_wide(&self) -> usize {
-        let here = self.drop_kept_locally();
+    pub async fn drop_retained_instances_cluster_wide(&self) -> usize {
+        let here = self.drop_retained_instances_locally();
         let others = self
             .others
             .query_connected::<usize>(&PeerQuery::DropKept {})
@@ -89,14 +89,14 @@ impl ProxiedClients {
         here + others.into_iter().sum::<usize>()
     }
 
-    pub(in crate::service) fn drop_kept_locally(&self) -> usize {
-        let kept = self.proxies().release_all();
-        let count = self.count(&kept);
-        self.release(&kept);
+    pub(in crate::service) fn drop_retained_instances_locally(&self) -> usize {
+        let kept = self.lock_detector().release_all();
+        let count = self.count_instances(&kept);
+        self.release_instances(&kept);
         count
     }
 
-    fn count(&self, connections: &[Arc<str>]) -> usize {
+    fn count_instances(&self, connections: &[Arc<str>]) -> usize {
         let each = |id: &Arc<str>| {
             self.discovery
                 .with_registry(|registry, _| registry.instance_count_of_connection(id))
@@ -104,16 +104,16 @@ impl ProxiedClients {
         connections.iter().map(each).sum()
     }
 
-    fn release(&self, connections: &[Arc<str>]) {
+    fn release_instances(&self, connections: &[Arc<str>]) {
         for id in connections {
             while self
                 .discovery
-                .update(|registry, now_ms| registry.release_some(now_ms, id))
+                .update(|registry, now_ms| registry.release_retained_batch(now_ms, id))
             {}
         }
     }
 
-    fn proxies(&self) -> MutexGuard<'_, ProxyFailureDetector> {
+    fn lock_detector(&self) -> MutexGuard<'_, ProxyFailureDetector> {
         self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -26,7 +26,7 @@ impl Subscribers {
     /// Statistics of these services, in the same order. Subscribers are counted on all connected nodes.
     pub async fn service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let mut notes = self.local_service_stats(services);
-        let question = PeerQuery::ServiceNotes(services.iter().map(NamedService::of).collect());
+        let question = PeerQuery::ServiceNotes(services.iter().map(NamedService::from_key).collect());
         for answer in self.others.query_connected::<Vec<ServiceStats>>(&question).await {
             for (note, other) in notes.iter_mut().zip(answer) {
                 note.subscribers += other.subscribers;
@@ -44,8 +44,8 @@ impl Subscribers {
     pub(in crate::service) fn local_service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let (wall_ms, now) = (clock::wall_ms(), clock::now());
         let note = |service: &ServiceKey| {
-            let over_grpc = self.naming_push.subscribers_of(service).len();
-            let over_udp = self.udp_push.subscribers_of(now, service).len();
+            let over_grpc = self.naming_push.service_subscribers(service).len();
+            let over_udp = self.udp_push.service_subscribers(now, service).len();
             let oldest_ms = self.registry.discovery.with_registry(|registry, now_ms| {
                 let failing = registry
                     .instances(service)

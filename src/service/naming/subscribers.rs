@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
 use super::lost::LostServices;
-use crate::service::base::shared::Shared;
+use crate::service::base::shared::SharedDependencies;
 use crate::service::metrics::Metrics;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
@@ -36,7 +36,7 @@ pub struct Subscriber {
 
 impl Subscriber {
     /// Approximate size when sent to another node, in bytes.
-    fn cost_bytes(&self) -> usize {
+    fn estimated_size_bytes(&self) -> usize {
         let texts = [&self.ip, &self.agent, &self.app, &self.clusters, &self.id];
         100 + texts.iter().map(|text| text.len()).sum::<usize>()
     }
@@ -97,7 +97,7 @@ pub struct Subscribers {
 impl Subscribers {
     /// Creates the subscriber service. `registry` must report its changes to gRPC push, UDP push and `lost`.
     pub fn new(
-        shared: &Shared,
+        shared: &SharedDependencies,
         registry: Arc<ServiceRegistry>,
         naming_push: Arc<NamingPush>,
         udp_push: Arc<UdpPush>,
@@ -136,12 +136,12 @@ impl Subscribers {
 
     /// Number of subscribers of a service on this node, and the `first` of them by address.
     pub fn local_subscribers(&self, service: &ServiceKey, first: usize) -> SubscriberList {
-        let mut all = self.of(service);
+        let mut all = self.sorted_local_subscribers(service);
         let count = all.len();
         all.truncate(first);
         let mut bytes = 0;
         let fit = all.iter().take_while(|one| {
-            bytes += one.cost_bytes();
+            bytes += one.estimated_size_bytes();
             bytes <= RESPONSE_BYTES_MAX
         });
         let fit = fit.count();
@@ -155,8 +155,8 @@ impl Subscribers {
     }
 
     /// Subscribers of a service on this node, sorted by address.
-    pub fn of(&self, service: &ServiceKey) -> Vec<Subscriber> {
-        let over_udp = self.udp_push.subscribers_of(clock::now(), service);
+    pub fn sorted_local_subscribers(&self, service: &ServiceKey) -> Vec<Subscriber> {
+        let over_udp = self.udp_push.service_subscribers(clock::now(), service);
         let over_udp = over_udp.into_iter().map(|(target, who)| Subscriber {
             ip: target.address.ip().to_string(),
             port: target.address.port(),
@@ -165,7 +165,7 @@ impl Subscribers {
             clusters: target.clusters.into(),
             id: format!("{}#true", target.address),
         });
-        let over_grpc = self.naming_push.subscribers_of(service);
+        let over_grpc = self.naming_push.service_subscribers(service);
         let over_grpc = over_grpc.into_iter().map(|(watcher, filter)| Subscriber {
             ip: watcher.who.ip.to_string(),
             port: watcher.who.port,
@@ -185,8 +185,8 @@ impl Subscribers {
     }
 
     /// Number of subscriptions on this node.
-    pub fn count(&self) -> usize {
-        let (_clients, _services, watches) = self.naming_push.load();
+    pub fn subscription_count(&self) -> usize {
+        let (_clients, _services, watches) = self.naming_push.subscription_counts();
         self.udp_push.count() + watches
     }
 }

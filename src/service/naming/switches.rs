@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unexpected;
+use crate::service::base::outcome::unexpected_outcome_error;
 use domain::kinds::StoredKind;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
@@ -130,7 +130,7 @@ impl ServerStatus {
     }
 
     /// True if requests are served in this status.
-    pub fn serves(self, reads: bool) -> bool {
+    pub fn allows_request(self, reads: bool) -> bool {
         match self {
             ServerStatus::Up => true,
             ServerStatus::ReadOnly => reads,
@@ -200,36 +200,36 @@ impl Switches {
     /// There is no such switch, or the value is invalid; nothing is changed.
     pub(in crate::service) fn set(&mut self, entry: &str, value: &str) -> Result<()> {
         match entry {
-            "distroThreshold" => self.distro_threshold = positive(entry, value)?,
+            "distroThreshold" => self.distro_threshold = parse_positive(entry, value)?,
             "clientBeatInterval" => {
-                self.client_beat_interval = at_least(entry, value, HEARTBEAT_INTERVAL_MIN_MS)?
+                self.client_beat_interval = parse_with_minimum(entry, value, HEARTBEAT_INTERVAL_MIN_MS)?
             }
             "pushVersion" => self.set_push_version(value)?,
-            "pushCacheMillis" => self.default_push_cache_millis = at_least(entry, value, 10_000)?,
-            "defaultCacheMillis" => self.default_cache_millis = at_least(entry, value, 1_000)?,
+            "pushCacheMillis" => self.default_push_cache_millis = parse_with_minimum(entry, value, 10_000)?,
+            "defaultCacheMillis" => self.default_cache_millis = parse_with_minimum(entry, value, 1_000)?,
             "masters" => self.masters = Some(value.split(',').map(str::to_owned).collect()),
-            "distro" => self.distro_enabled = flag(value),
-            "check" => self.health_check_enabled = flag(value),
-            "autoChangeHealthCheckEnabled" => self.auto_change_health_check_enabled = flag(value),
-            "pushEnabled" => self.push_enabled = flag(value),
+            "distro" => self.distro_enabled = parse_bool(value),
+            "check" => self.health_check_enabled = parse_bool(value),
+            "autoChangeHealthCheckEnabled" => self.auto_change_health_check_enabled = parse_bool(value),
+            "pushEnabled" => self.push_enabled = parse_bool(value),
             "serviceStatusSynchronizationPeriodMillis" => {
-                self.service_status_synchronization_period_millis = at_least(entry, value, 5_000)?;
+                self.service_status_synchronization_period_millis = parse_with_minimum(entry, value, 5_000)?;
             }
             "serverStatusSynchronizationPeriodMillis" => {
-                self.server_status_synchronization_period_millis = at_least(entry, value, 1_000)?;
+                self.server_status_synchronization_period_millis = parse_with_minimum(entry, value, 1_000)?;
             }
-            "healthCheckTimes" => self.check_times = number(value)?,
-            "disableAddIP" => self.disable_add_ip = flag(value),
-            "sendBeatOnly" => self.send_beat_only = flag(value),
-            "limitedUrlMap" => self.limited_url_map = limited_urls(value)?,
-            "enableStandalone" => self.enable_standalone = flag(value),
-            "overriddenServerStatus" => self.overridden_server_status = overridden(value)?,
-            "defaultInstanceEphemeral" => self.default_instance_ephemeral = flag(value),
-            "distroServerExpiredMillis" => self.distro_server_expired_millis = number(value)?,
-            "lightBeatEnabled" => self.light_beat_enabled = flag(value),
-            "httpHealthParams" => self.http_health_params = params(value)?,
-            "tcpHealthParams" => self.tcp_health_params = params(value)?,
-            "mysqlHealthParams" => self.mysql_health_params = params(value)?,
+            "healthCheckTimes" => self.check_times = parse_number(value)?,
+            "disableAddIP" => self.disable_add_ip = parse_bool(value),
+            "sendBeatOnly" => self.send_beat_only = parse_bool(value),
+            "limitedUrlMap" => self.limited_url_map = parse_limited_urls(value)?,
+            "enableStandalone" => self.enable_standalone = parse_bool(value),
+            "overriddenServerStatus" => self.overridden_server_status = parse_overridden_status(value)?,
+            "defaultInstanceEphemeral" => self.default_instance_ephemeral = parse_bool(value),
+            "distroServerExpiredMillis" => self.distro_server_expired_millis = parse_number(value)?,
+            "lightBeatEnabled" => self.light_beat_enabled = parse_bool(value),
+            "httpHealthParams" => self.http_health_params = parse_health_params(value)?,
+            "tcpHealthParams" => self.tcp_health_params = parse_health_params(value)?,
+            "mysqlHealthParams" => self.mysql_health_params = parse_health_params(value)?,
             _ => return Err(Error::Invalid(format!("update entry not found: {entry}"))),
         }
         Ok(())
@@ -258,24 +258,24 @@ impl Switches {
 #[derive(Debug)]
 pub struct SwitchStore {
     current: ArcSwap<Switches>,
-    values: Mutex<SetValues>,
+    values: Mutex<SwitchOverrides>,
     /// The running registry, which applies some of the switches.
     discovery: Arc<Discovery>,
     state: Arc<Reader>,
 }
 
 /// Values by name. For switches with several values (`pushVersion`) the name includes the part after a colon.
-type Values = BTreeMap<Box<str>, Box<str>>;
+type SwitchValues = BTreeMap<Box<str>, Box<str>>;
 
 #[derive(Debug, Default)]
-struct SetValues {
+struct SwitchOverrides {
     /// Values set on all nodes, from the log.
-    everywhere: Values,
+    everywhere: SwitchValues,
     /// Values set on this node only. They take precedence.
-    here: Values,
+    here: SwitchValues,
 }
 
-impl SetValues {
+impl SwitchOverrides {
     fn switches(&self) -> Switches {
         let mut switches = Switches::default();
         for (name, value) in self.everywhere.iter().chain(&self.here) {
@@ -353,14 +353,14 @@ impl SwitchStore {
 
     /// Publishes the current switches. IMPORTANT: must be called under the lock, so that the newest values are
     /// published last.
-    fn publish(&self, values: &SetValues) {
+    fn publish(&self, values: &SwitchOverrides) {
         let switches = values.switches();
         self.discovery.set_expiry(switches.health_check_enabled);
         self.current.store(Arc::new(switches));
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock(&self) -> MutexGuard<'_, SetValues> {
+    fn lock(&self) -> MutexGuard<'_, SwitchOverrides> {
         self.values.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -382,7 +382,7 @@ impl ServiceRegistry {
                 "the value of {entry} is longer than {NAMING_SWITCH_BYTES_MAX} bytes"
             )));
         }
-        let name = name_of(entry, value);
+        let name = storage_name(entry, value);
         if here {
             self.board.set_local(name, value);
             return Ok(());
@@ -401,18 +401,18 @@ impl ServiceRegistry {
             .await?
         {
             Outcome::NamingDone => Ok(()),
-            other => Err(unexpected(other)),
+            other => Err(unexpected_outcome_error(other)),
         }
     }
 }
 
 /// False for the other kinds of entries that share the switch table.
 fn is_switch(name: &str) -> bool {
-    StoredKind::of_switch(name) == StoredKind::Switch
+    StoredKind::from_switch_name(name) == StoredKind::Switch
 }
 
 /// The name under which a value is stored.
-fn name_of(entry: &str, value: &str) -> Box<str> {
+fn storage_name(entry: &str, value: &str) -> Box<str> {
     match value.split_once(':') {
         Some((sdk, _)) if entry == "pushVersion" => format!("{entry}:{sdk}").into(),
         _ => entry.into(),
@@ -442,19 +442,19 @@ pub fn version_parts(version: &str) -> Option<[u32; 3]> {
 }
 
 /// True for the strings that the Java server accepts as true.
-pub fn flag(text: &str) -> bool {
+pub fn parse_bool(text: &str) -> bool {
     ["true", "on", "yes", "y", "t", "1"]
         .iter()
         .any(|yes| text.trim().eq_ignore_ascii_case(yes))
 }
 
-fn number<T: std::str::FromStr>(value: &str) -> Result<T> {
+fn parse_number<T: std::str::FromStr>(value: &str) -> Result<T> {
     let parsed = value.trim().parse();
     parsed.map_err(|_| Error::Invalid(format!("For input string: \"{value}\"")))
 }
 
-fn positive(entry: &str, value: &str) -> Result<f64> {
-    let number: f64 = number(value)?;
+fn parse_positive(entry: &str, value: &str) -> Result<f64> {
+    let number: f64 = parse_number(value)?;
     if number > 0.0 && number.is_finite() {
         Ok(number)
     } else {
@@ -469,8 +469,8 @@ fn positive(entry: &str, value: &str) -> Result<f64> {
     }
 }
 
-fn at_least(entry: &str, value: &str, least: u64) -> Result<u64> {
-    match number(value)? {
+fn parse_with_minimum(entry: &str, value: &str, least: u64) -> Result<u64> {
+    match parse_number(value)? {
         number if number >= least => Ok(number),
         _ => Err(Error::Invalid(format!(
             "{entry} is too small (<{least}): {value}"
@@ -478,7 +478,7 @@ fn at_least(entry: &str, value: &str, least: u64) -> Result<u64> {
     }
 }
 
-fn limited_urls(value: &str) -> Result<BTreeMap<String, u16>> {
+fn parse_limited_urls(value: &str) -> Result<BTreeMap<String, u16>> {
     let mut urls = BTreeMap::new();
     for pair in value.split(',').filter(|pair| !pair.trim().is_empty()) {
         let parts = pair.rsplit_once(':');
@@ -496,7 +496,7 @@ fn limited_urls(value: &str) -> Result<BTreeMap<String, u16>> {
     Ok(urls)
 }
 
-fn overridden(value: &str) -> Result<Option<ServerStatus>> {
+fn parse_overridden_status(value: &str) -> Result<Option<ServerStatus>> {
     if value.is_empty() || value.eq_ignore_ascii_case("null") {
         return Ok(None);
     }
@@ -506,7 +506,7 @@ fn overridden(value: &str) -> Result<Option<ServerStatus>> {
         .ok_or_else(|| Error::Invalid(format!("invalid server status: {value}")))
 }
 
-fn params(value: &str) -> Result<HealthParams> {
+fn parse_health_params(value: &str) -> Result<HealthParams> {
     let params: Option<HealthParams> = serde_json::from_str(value).ok();
     params
         .filter(|params| params.min <= params.max && (0.0..=1.0).contains(&params.factor))
@@ -565,7 +565,7 @@ mod tests {
 
     #[test]
     fn local_value_overrides_replicated_value() {
-        let mut values = SetValues::default();
+        let mut values = SwitchOverrides::default();
         let entries = [
             ("check", "false"),
             ("clientBeatInterval", "7000"),
@@ -573,7 +573,7 @@ mod tests {
             ("pushVersion", "java:2.0.0"),
         ];
         for (entry, value) in entries {
-            values.everywhere.insert(name_of(entry, value), value.into());
+            values.everywhere.insert(storage_name(entry, value), value.into());
         }
         values.here.insert("clientBeatInterval".into(), "9000".into());
         values.everywhere.insert("ofANewerVersion".into(), "1".into());

@@ -35,13 +35,13 @@ use engine::push::{UdpClientInfo, UdpNotification, UdpTarget};
 /// Maximum number of datagrams sent before other events are handled.
 const SEND_BATCH_SIZE: usize = 64;
 /// Datagrams of at least this size are compressed with gzip, which clients detect by its header.
-const COMPRESSED_FROM_BYTES: usize = 1_024;
+const COMPRESSION_THRESHOLD_BYTES: usize = 1_024;
 /// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must poll for them.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
 /// Above this size, a list cannot fit into a datagram even when compressed.
 const JSON_BYTES_MAX: usize = 2 << 20;
 /// Lists of at least this size are compressed on the blocking thread pool.
-const LARGE_BYTES: usize = 64 << 10;
+const BLOCKING_COMPRESSION_THRESHOLD_BYTES: usize = 64 << 10;
 /// Maximum size of an acknowledgement. Real ones have less than a hundred bytes.
 const ACK_BYTES_MAX: usize = 1_024;
 /// Interval at which expired subscriptions are removed.
@@ -113,7 +113,7 @@ impl Subscribers {
         let failures = FailureLog::new("receiving acknowledgements over UDP");
         loop {
             let push = Arc::clone(&sender.subscribers.udp_push);
-            let wakes_at = push.wakes_at().map_or(sweeps_at, |at| at.min(sweeps_at));
+            let wakes_at = push.next_deadline().map_or(sweeps_at, |at| at.min(sweeps_at));
             tokio::select! {
                 received = sender.socket.recv_from(&mut buffer) => match failures.check(received) {
                     Some((length, from)) => sender.on_ack(buffer.get(..length).unwrap_or_default(), from),
@@ -121,7 +121,7 @@ impl Subscribers {
                     // socket.
                     None => tokio::time::sleep(Duration::from_millis(10)).await,
                 },
-                () = push.changed() => {}
+                () = push.wait_for_change() => {}
                 () = sleep_until(wakes_at) => {}
             }
             let now = clock::now();
@@ -149,7 +149,7 @@ impl Sender {
         };
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let subscribers = &self.subscribers;
-        if let Some(cost) = subscribers.udp_push.acknowledged(clock::now(), from, reference) {
+        if let Some(cost) = subscribers.udp_push.on_ack(clock::now(), from, reference) {
             subscribers.naming_push.metrics.record_ack(cost);
         }
     }
@@ -164,7 +164,7 @@ impl Sender {
             }
             // Until this node has loaded all instances, lists could be incomplete and are not sent.
             if self.subscribers.registry.switches().push_enabled
-                && self.subscribers.registry.is_ready().is_ok()
+                && self.subscribers.registry.check_readable().is_ok()
             {
                 self.send(due).await;
             }
@@ -191,22 +191,24 @@ impl Sender {
             let Some(datagram) = datagram else { continue };
             // If the socket buffer is full, the datagram is dropped and retried like any other lost one.
             let _sent = self.socket.try_send_to(&datagram, target.address);
-            self.subscribers.udp_push.sent(clock::now(), &due, reference);
+            self.subscribers
+                .udp_push
+                .record_sent(clock::now(), &due, reference);
         }
     }
 
     async fn build_datagram(&self, service: &ServiceKey, clusters: &str) -> Option<Bytes> {
-        let filter = naming::filter(clusters, false).ok()?;
+        let filter = naming::parse_cluster_filter(clusters, false).ok()?;
         let json = self
             .subscribers
             .registry
             .query(service, &filter, ResponseFormat::Http)
             .ok()?;
         let reference = self.reference;
-        if json.len() < LARGE_BYTES {
-            return datagram(&json, reference);
+        if json.len() < BLOCKING_COMPRESSION_THRESHOLD_BYTES {
+            return encode_datagram(&json, reference);
         }
-        let work = tokio::task::spawn_blocking(move || datagram(&json, reference));
+        let work = tokio::task::spawn_blocking(move || encode_datagram(&json, reference));
         work.await.ok().flatten()
     }
 }
@@ -233,14 +235,14 @@ fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
 }
 
 /// Creates a datagram with the list of a service; `None` if it is too large.
-fn datagram(service_json: &[u8], reference: u64) -> Option<Bytes> {
+fn encode_datagram(service_json: &[u8], reference: u64) -> Option<Bytes> {
     if service_json.len() > JSON_BYTES_MAX {
         return None;
     }
     let text = std::str::from_utf8(service_json).ok()?;
     let data = serde_json::to_string(text).ok()?;
     let plain = format!(r#"{{"type":"dom","data":{data},"lastRefTime":{reference}}}"#).into_bytes();
-    let bytes = if plain.len() < COMPRESSED_FROM_BYTES {
+    let bytes = if plain.len() < COMPRESSION_THRESHOLD_BYTES {
         plain
     } else {
         let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
@@ -305,17 +307,17 @@ mod tests {
 
     #[test]
     fn large_datagrams_are_compressed_and_size_limited() {
-        let small = datagram(br#"{"name":"g@@s"}"#, 7).unwrap();
+        let small = encode_datagram(br#"{"name":"g@@s"}"#, 7).unwrap();
         let text = r#"{"type":"dom","data":"{\"name\":\"g@@s\"}","lastRefTime":7}"#;
         assert_eq!(small, text.as_bytes());
         let json = format!("\"{}\"", "ab".repeat(2_000));
-        let large = datagram(json.as_bytes(), 7).unwrap();
+        let large = encode_datagram(json.as_bytes(), 7).unwrap();
         assert!(large.starts_with(&[0x1f, 0x8b]) && large.len() < 500);
         let mut plain = String::new();
         GzDecoder::new(&*large).read_to_string(&mut plain).unwrap();
         let parsed: serde_json::Value = serde_json::from_str(&plain).unwrap();
         assert_eq!(parsed["data"], json);
-        assert_eq!(datagram(&vec![b'a'; JSON_BYTES_MAX + 1], 7), None);
+        assert_eq!(encode_datagram(&vec![b'a'; JSON_BYTES_MAX + 1], 7), None);
         let mut state = 1_u64;
         let noise: String = (0..200_000)
             .map(|_| {
@@ -323,7 +325,7 @@ mod tests {
                 char::from(b'!' + (state >> 58) as u8)
             })
             .collect();
-        assert_eq!(datagram(noise.as_bytes(), 7), None, "it does not fit");
+        assert_eq!(encode_datagram(noise.as_bytes(), 7), None, "it does not fit");
     }
 
     #[test]

@@ -11,7 +11,7 @@ impl ServiceRegistry {
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
     pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
-        self.is_ready_for(service)?;
+        self.check_service_readable(service)?;
         let view = self
             .discovery
             .with_registry(|registry, _| registry.view(service, filter));
@@ -48,7 +48,7 @@ impl ServiceRegistry {
                 format!(
                     "no ips found for cluster {} in service {}",
                     endpoint.cluster,
-                    service.grouped()
+                    service.grouped_name()
                 )
             })
         })

@@ -49,19 +49,19 @@ struct InFlightPush {
 
 /// Pushes in flight and their total size.
 #[derive(Default)]
-struct Unacknowledged {
+struct UnacknowledgedPushes {
     pushes: RunningPushes<InFlightPush>,
     bytes: usize,
 }
 
-impl Unacknowledged {
+impl UnacknowledgedPushes {
     fn add(&mut self, sent: InFlightPush, push: impl Future<Output = bool> + Send + 'static) {
         self.bytes += sent.bytes;
         self.pushes.add(sent, push);
     }
 
-    /// As [`RunningPushes::ended`].
-    async fn ended(&mut self) -> Vec<(InFlightPush, bool)> {
+    /// As [`RunningPushes::wait_for_completed`].
+    async fn wait_for_completed(&mut self) -> Vec<(InFlightPush, bool)> {
         let ended = self.pushes.next_completed().await;
         self.bytes -= ended.iter().map(|(sent, _)| sent.bytes).sum::<usize>();
         ended
@@ -88,14 +88,14 @@ async fn serve(
     may_push: impl Fn() -> bool,
 ) {
     let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
-    let mut under_way = Unacknowledged::default();
+    let mut under_way = UnacknowledgedPushes::default();
     loop {
-        send_all(client, pusher, &mut outbox, &mut under_way, &may_push);
+        send_due_pushes(client, pusher, &mut outbox, &mut under_way, &may_push);
         retried.fetch_add(outbox.take_retries(), Relaxed);
-        let rest_ends = outbox.wakes_at();
+        let rest_ends = outbox.next_deadline();
         tokio::select! {
-            due = client.watcher().marks.due() => enqueue_changes(client, due, &mut outbox),
-            ended = under_way.ended() => {
+            due = client.watcher().marks.wait_for_changes() => enqueue_changes(client, due, &mut outbox),
+            ended = under_way.wait_for_completed() => {
                 // Pending changes are read before the probe response is processed: a deregistration that arrived before
                 // the response requires a new probe.
                 if let Some(due) = client.watcher().marks.take() {
@@ -106,18 +106,18 @@ async fn serve(
                 }
             }
             () = tokio::time::sleep_until(rest_ends.unwrap_or_else(clock::now)), if rest_ends.is_some() => {
-                outbox.wake(clock::now());
+                outbox.release_due_retries(clock::now());
             }
         }
     }
 }
 
 /// Sends everything that may be sent now.
-fn send_all(
+fn send_due_pushes(
     client: &NamingClient,
     pusher: &impl NamingPusher,
     outbox: &mut Outbox<WatcherTask>,
-    under_way: &mut Unacknowledged,
+    under_way: &mut UnacknowledgedPushes,
     may_push: &impl Fn() -> bool,
 ) {
     while under_way.bytes < UNACKNOWLEDGED_BYTES_MAX
@@ -134,8 +134,8 @@ fn send_all(
                 };
                 under_way.add(sent, pusher.probe_liveness());
             }
-            WatcherTask::Service(service) if !may_push() || !client.registry_is_ready_for(service) => {
-                let _again = outbox.failed(&subject, at);
+            WatcherTask::Service(service) if !may_push() || !client.is_service_loaded(service) => {
+                let _again = outbox.on_failure(&subject, at);
             }
             WatcherTask::Service(service) => match client.pending_push(service) {
                 Some((state, json)) => {
@@ -149,7 +149,7 @@ fn send_all(
                     };
                     under_way.add(sent, pusher.send_notification(json));
                 }
-                None => outbox.drop_sent(&subject),
+                None => outbox.cancel_sent_push(&subject),
             },
         }
     }
@@ -164,25 +164,25 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
     match (&subject, taken) {
         (WatcherTask::Proof, true) => {
             // If another probe is due, only the response to that one counts.
-            if outbox.acked(&subject) {
-                client.reassert();
+            if outbox.on_ack(&subject) {
+                client.reregister_hidden_instances();
             }
         }
         (WatcherTask::Service(service), true) => {
             let cost = now.saturating_duration_since(at);
             client.metrics().record_ack(cost);
             client.record_known_state(service, state);
-            outbox.acked(&subject);
+            outbox.on_ack(&subject);
         }
         (WatcherTask::Service(service), false) => {
             client.metrics().failed.fetch_add(1, Relaxed);
             if client.earliest_push(service).is_some() {
-                outbox.failed(&subject, now);
+                outbox.on_failure(&subject, now);
             } else {
-                outbox.drop_sent(&subject);
+                outbox.cancel_sent_push(&subject);
             }
         }
-        (WatcherTask::Proof, false) => drop(outbox.failed(&subject, now)),
+        (WatcherTask::Proof, false) => drop(outbox.on_failure(&subject, now)),
     }
 }
 
@@ -194,7 +194,7 @@ fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox:
     };
     for subject in subjects {
         match &subject {
-            WatcherTask::Proof => outbox.mark(subject, due.since),
+            WatcherTask::Proof => outbox.mark_pending(subject, due.since),
             WatcherTask::Service(service) => enqueue_service(client, service.clone(), due.since, outbox),
         }
     }
@@ -207,8 +207,10 @@ fn enqueue_service(
     outbox: &mut Outbox<WatcherTask>,
 ) {
     match client.earliest_push(&service) {
-        Some(at) if at > clock::now() => outbox.mark_later(WatcherTask::Service(service), since, at),
-        Some(_) => outbox.mark(WatcherTask::Service(service), since),
+        Some(at) if at > clock::now() => {
+            outbox.mark_pending_after_delay(WatcherTask::Service(service), since, at)
+        }
+        Some(_) => outbox.mark_pending(WatcherTask::Service(service), since),
         None => {}
     }
 }

@@ -24,15 +24,15 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// A scheduled time that was missed by more than this is not published late.
-const LATE_MAX_MS: i64 = 3_600_000;
+const PUBLISH_LATENESS_MAX_MS: i64 = 3_600_000;
 
-/// Wakes [`publish_due`] when a scheduled time may have changed.
+/// Wakes [`run_scheduled_publisher`] when a scheduled time may have changed.
 #[derive(Debug, Default)]
-pub struct Schedules {
+pub struct ScheduleWaker {
     changed: Notify,
 }
 
-impl Schedules {
+impl ScheduleWaker {
     /// Wakes the scheduler after relevant state changes. Called on the applier's thread; never blocks.
     pub fn on_change(&self, events: &[Event]) {
         let concerns =
@@ -44,7 +44,7 @@ impl Schedules {
 }
 
 /// Publishes proposals at their scheduled time while this node is the leader. Runs until the node stops.
-pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
+pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
     let reading = FailureLog::new("reading scheduled proposals that are due");
     let publishing = FailureLog::new("publishing a scheduled proposal");
     while proposals.wait_until_due_as_leader().await {
@@ -52,7 +52,8 @@ pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) 
         if let Some(all) = reading.check_blocking(move || state.scheduled_proposals()).await {
             publishing.check(proposals.publish_all_due(all, &wall_clock).await);
         }
-        if remaining(proposals.state.next_due_ms(), clock::wall_ms()) == Some(Duration::ZERO) {
+        if time_until_due(proposals.state.next_scheduled_time_ms(), clock::wall_ms()) == Some(Duration::ZERO)
+        {
             sleep(RETRY_DELAY).await;
         }
     }
@@ -60,20 +61,20 @@ pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) 
 
 /// Closes proposals that have stayed outdated, and removes the contents of those that ended long ago. Runs until its
 /// task is cancelled.
-pub async fn clear_old(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
+pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
     let clearing = FailureLog::new("removing old proposals");
     loop {
         sleep(interval).await;
-        let may_clear =
-            proposals.log.consensus().status().leads() && proposals.state.has(Feature::ProposalChecks);
-        if may_clear && let Some(now_ms) = wall_clock.stable_ms(interval) {
-            clearing.check(proposals.clear_old_at(now_ms).await);
+        let may_clear = proposals.log.consensus().status().leads()
+            && proposals.state.has_feature(Feature::ProposalChecks);
+        if may_clear && let Some(now_ms) = wall_clock.stable_now_ms(interval) {
+            clearing.check(proposals.clean_up_old_proposals(now_ms).await);
         }
     }
 }
 
 /// Time until the next proposal is published; `None` if none is scheduled.
-fn remaining(due_ms: Option<i64>, now_ms: i64) -> Option<Duration> {
+fn time_until_due(due_ms: Option<i64>, now_ms: i64) -> Option<Duration> {
     let left_ms = due_ms?.saturating_sub(now_ms);
     Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or_default()))
 }
@@ -85,7 +86,7 @@ impl Proposals {
         loop {
             // A notification since the state was read is stored, so no change is missed.
             let changed = self.schedules.changed.notified();
-            match remaining(self.state.next_due_ms(), clock::wall_ms()) {
+            match time_until_due(self.state.next_scheduled_time_ms(), clock::wall_ms()) {
                 None => changed.await,
                 Some(Duration::ZERO) => tokio::select! {
                     biased;
@@ -104,17 +105,18 @@ impl Proposals {
     /// Publishes all proposals that are due. Returns the error of the last proposal that must be retried. Later
     /// schedules for the same configs wait for it.
     async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
-        let Some(now_ms) = wall_clock.trusted_ms() else {
+        let Some(now_ms) = wall_clock.trusted_now_ms() else {
             return Ok(());
         };
         let (mut result, mut waiting) = (Ok(()), Vec::new());
         for proposal in timed {
-            let Some(due_ms) = proposal.due_ms().filter(|due_ms| *due_ms <= now_ms) else {
+            let Some(due_ms) = proposal.scheduled_time_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
             };
             // After a clock jump, a scheduled time may only appear to be missed. Abandoning it could not be undone.
-            let is_in_doubt = now_ms - due_ms > LATE_MAX_MS && wall_clock.settled_ms().is_none();
-            if !is_in_doubt && !proposal.changes_any_of(&waiting) {
+            let is_in_doubt =
+                now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.settled_now_ms().is_none();
+            if !is_in_doubt && !proposal.has_common_target(&waiting) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
                     Err(error) => result = Err(error),
@@ -134,7 +136,7 @@ impl Proposals {
             return Ok(());
         };
         // The publish may succeed shortly, or may have succeeded already; the next check shows which.
-        if error.retryable() || matches!(error, Error::Indeterminate(_)) {
+        if error.is_retryable() || matches!(error, Error::Indeterminate(_)) {
             return Err(error);
         }
         // The reason is sent to the audit log and webhooks, which must not receive config contents.
@@ -153,7 +155,7 @@ impl Proposals {
     }
 
     async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
-        if late_ms > LATE_MAX_MS {
+        if late_ms > PUBLISH_LATENESS_MAX_MS {
             let why = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
             return Err(Error::Invalid(why.to_owned()));
         }
@@ -167,9 +169,9 @@ impl Proposals {
         self.commit(&server, publish.into()).await
     }
 
-    async fn clear_old_at(&self, now_ms: i64) -> Result<()> {
+    async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {
         for edit in self
-            .read(move |state| state.proposal_cleanup_edits(now_ms))
+            .read_tables(move |state| state.proposal_cleanup_edits(now_ms))
             .await?
         {
             self.edit_unless_changed(edit).await?;
@@ -192,9 +194,9 @@ mod tests {
 
     #[test]
     fn remaining_time_is_never_negative() {
-        assert_eq!(remaining(None, 5), None);
-        assert_eq!(remaining(Some(7), 5), Some(Duration::from_millis(2)));
-        assert_eq!(remaining(Some(5), 7), Some(Duration::ZERO));
-        assert_eq!(remaining(Some(i64::MIN), 7), Some(Duration::ZERO));
+        assert_eq!(time_until_due(None, 5), None);
+        assert_eq!(time_until_due(Some(7), 5), Some(Duration::from_millis(2)));
+        assert_eq!(time_until_due(Some(5), 7), Some(Duration::ZERO));
+        assert_eq!(time_until_due(Some(i64::MIN), 7), Some(Duration::ZERO));
     }
 }

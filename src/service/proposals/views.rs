@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Proposals, permit};
+use super::{Proposals, check_proposal_permission};
 use crate::service::access::{AccessRequirement, Identity};
 use crate::service::base::caller::Caller;
 use domain::access::Action;
@@ -20,9 +20,9 @@ use engine::error::Result;
 /// Period within which changes by automated writers are counted, in milliseconds.
 const LOOKBACK_MS: i64 = 30 * 86_400_000;
 /// Maximum number of audit rows that one query reads.
-const ROWS_MAX: usize = 200_000;
+const SCANNED_ROWS_MAX: usize = 200_000;
 
-type Read<T> = std::result::Result<T, ReadError>;
+type ReadResult<T> = std::result::Result<T, ReadError>;
 
 /// A proposal in a list.
 #[derive(Debug, Serialize)]
@@ -58,12 +58,14 @@ impl Proposals {
     /// The tables cannot be read.
     pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
         let (access, caller) = (Arc::clone(&self.access), caller.clone());
-        self.read(move |state| {
+        self.read_tables(move |state| {
             let mut found = match id {
                 Some(id) => Vec::from_iter(state.proposal(id)?),
                 None => state.proposals()?,
             };
-            found.retain(|proposal| permit(&access, &caller, proposal, Action::Read).is_ok());
+            found.retain(|proposal| {
+                check_proposal_permission(&access, &caller, proposal, Action::Read).is_ok()
+            });
             let now_ms = clock::wall_ms();
             let all = state.proposal_views(found, now_ms)?.into_iter().rev();
             let listed = all.map(|shown| {
@@ -72,7 +74,8 @@ impl Proposals {
                 Ok(ListedProposal {
                     is_changed_by_others: is_changed.transpose()?,
                     warnings: warnings.transpose()?.unwrap_or_default(),
-                    can_publish: permit(&access, &caller, &shown.proposal, Action::Write).is_ok(),
+                    can_publish: check_proposal_permission(&access, &caller, &shown.proposal, Action::Write)
+                        .is_ok(),
                     shown,
                 })
             });
@@ -84,7 +87,7 @@ impl Proposals {
     /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
     /// says so.
     pub async fn warnings(&self, id: u64) -> Vec<String> {
-        let found = self.read(move |state| {
+        let found = self.read_tables(move |state| {
             let now_ms = clock::wall_ms();
             let shown = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
             let Some(shown) = shown.first() else {
@@ -99,13 +102,13 @@ impl Proposals {
     ///
     /// # Errors
     /// The proposal does not exist, the caller may not read it, or the tables cannot be read.
-    pub async fn texts(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
+    pub async fn proposed_contents(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
         let turn = Arc::clone(&self.reviews).acquire_owned().await;
         let proposal = self.require_proposal(id).await?;
-        permit(&self.access, caller, &proposal, Action::Read)?;
-        self.read(move |state| {
+        check_proposal_permission(&self.access, caller, &proposal, Action::Read)?;
+        self.read_tables(move |state| {
             let _turn = turn;
-            state.review(&proposal)
+            state.review_contents(&proposal)
         })
         .await
     }
@@ -121,10 +124,10 @@ impl Proposals {
         namespace: NamespaceId,
         wanted: Option<ProposedRules>,
     ) -> Result<ApprovalRulesView> {
-        let rules = self.state.approval_rules().of(&namespace).to_vec();
+        let rules = self.state.approval_rules().for_namespace(&namespace).to_vec();
         if self
             .access
-            .allow(caller, &AccessRequirement::Administrator)
+            .check_caller_permission(caller, &AccessRequirement::Administrator)
             .is_err()
         {
             return Ok(ApprovalRulesView {
@@ -135,14 +138,22 @@ impl Proposals {
         let mut meant = rules.clone();
         if let Some(wanted) = wanted {
             self.check_rules(&wanted)?;
-            let has_checks = self.state.has(Feature::ProposalChecks);
-            meant = wanted.rules.iter().map(|rule| rule.stored(has_checks)).collect();
+            let has_checks = self.state.has_feature(Feature::ProposalChecks);
+            meant = wanted
+                .rules
+                .iter()
+                .map(|rule| rule.to_stored_form(has_checks))
+                .collect();
         }
-        self.read(move |state| {
+        self.read_tables(move |state| {
             Ok(ApprovalRulesView {
                 rules,
                 programs: automated_writers(state, &namespace)?,
-                outlook: Some(RulesPreview::of(&namespace, &meant, &state.access())),
+                outlook: Some(RulesPreview::for_namespace(
+                    &namespace,
+                    &meant,
+                    &state.access_directory(),
+                )),
             })
         })
         .await
@@ -150,35 +161,35 @@ impl Proposals {
 
     /// The number of approvals that a change of a config requires.
     pub fn required_approvals(&self, key: &ConfigKey) -> u32 {
-        self.state.approval_rules().needed(key)
+        self.state.approval_rules().required_approvals(key)
     }
 
     /// Whether a client can change configs without an approval in an emergency.
-    pub fn may_act_in_emergencies(&self, who: &Identity) -> bool {
-        matches!(who, Identity::User(name) if self.state.access().has_role(name, EMERGENCY_ROLE))
+    pub fn can_bypass_approval(&self, who: &Identity) -> bool {
+        matches!(who, Identity::User(name) if self.state.access_directory().has_role(name, EMERGENCY_ROLE))
     }
 }
 
 /// Whether any user other than `user` has changed the contents or the schedule of a proposal since it was opened. True
 /// if the audit log does not reach back that far, or if the account is newer than the proposal, because its name may
 /// have belonged to another user.
-fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read<bool> {
+fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> ReadResult<bool> {
     let is_newer = state
-        .access()
+        .access_directory()
         .user(user)
         .is_some_and(|user| user.created > proposal.id);
     if proposal.revision == proposal.id || is_newer {
         return Ok(proposal.revision != proposal.id);
     }
     let (mut is_changed, mut rows) = (true, 0);
-    state.audit(None, |_, record| {
+    state.for_each_audit_row(None, |_, record| {
         rows += 1;
         let is_about_it =
             Record::parse_proposal_number(&record.target).is_some_and(|(id, _)| id == proposal.id);
         match &*record.action {
             "proposal.open" if is_about_it => is_changed = false,
             "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
-            _ if rows < ROWS_MAX => return ControlFlow::Continue(()),
+            _ if rows < SCANNED_ROWS_MAX => return ControlFlow::Continue(()),
             _ => {}
         }
         ControlFlow::Break(())
@@ -188,12 +199,12 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
 
 /// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail under a
 /// rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
-fn automated_writers(state: &Reader, namespace: &NamespaceId) -> Read<BTreeMap<String, u64>> {
-    let (directory, since_ms) = (state.access(), clock::wall_ms() - LOOKBACK_MS);
+fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
+    let (directory, since_ms) = (state.access_directory(), clock::wall_ms() - LOOKBACK_MS);
     let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);
-    state.audit(None, |_, record| {
+    state.for_each_audit_row(None, |_, record| {
         rows += 1;
-        if record.at_ms < since_ms || rows > ROWS_MAX {
+        if record.at_ms < since_ms || rows > SCANNED_ROWS_MAX {
             return ControlFlow::Break(());
         }
         let is_config = record.action.starts_with("config.") && record.target.starts_with(&begin);

@@ -1,8 +1,8 @@
 //! A release as plain data: a list of steps, each with a precondition. Building one has no side effects.
 
-use domain::ai::resource::Put;
-use domain::config::batch::{Expected, Step, StepChange};
-use domain::config::{ConfigId, Expectation, ImportedChange, Publish, Removal};
+use domain::ai::resource::AiResourceWrite;
+use domain::config::batch::{Step, StepChange, StepPrecondition};
+use domain::config::{ConfigId, ImportedChange, Publish, PublishPrecondition, Removal};
 use domain::model::{Md5, NamespaceId};
 use domain::state::{BATCH_STEPS_MAX, Command};
 
@@ -26,7 +26,7 @@ impl Publication {
     }
 
     /// Marks the content as already in use by applications elsewhere.
-    pub(in crate::service) fn into_copy(mut self) -> Publication {
+    pub(in crate::service) fn mark_as_imported(mut self) -> Publication {
         self.is_copy = true;
         self
     }
@@ -36,7 +36,7 @@ impl Publication {
 #[derive(Clone, Debug, Default)]
 pub struct Release {
     pub(super) steps: Vec<Step>,
-    pub(super) form: Form,
+    pub(super) form: ReleaseEntryKind,
     /// As [`Publication::is_copy`], for all steps.
     pub(super) is_copy: bool,
     /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
@@ -45,7 +45,7 @@ pub struct Release {
 
 /// The kind of log entry that a release becomes.
 #[derive(Clone, Debug, Default)]
-pub(super) enum Form {
+pub(super) enum ReleaseEntryKind {
     /// Any number of steps, applied atomically.
     #[default]
     Together,
@@ -54,59 +54,61 @@ pub(super) enum Form {
     /// Removals of configs that still have these IDs. Supported at every feature level.
     Listed(Vec<ConfigId>),
     /// A change of a prompt or a skill, without steps.
-    Resource(Box<Put>),
+    Resource(Box<AiResourceWrite>),
 }
 
 impl From<Publication> for Release {
     fn from(Publication { publish, is_copy }: Publication) -> Release {
         Release {
             is_copy,
-            ..Release::plain(StepChange::Publish(publish))
+            ..Release::from_single_change(StepChange::Publish(publish))
         }
     }
 }
 
 impl From<Removal> for Release {
     fn from(removal: Removal) -> Release {
-        Release::plain(StepChange::Remove(removal))
+        Release::from_single_change(StepChange::Remove(removal))
     }
 }
 
-impl From<Put> for Release {
-    fn from(put: Put) -> Release {
+impl From<AiResourceWrite> for Release {
+    fn from(put: AiResourceWrite) -> Release {
         Release {
             subject: Some((put.key.namespace.clone(), put.key.name.to_string())),
-            form: Form::Resource(Box::new(put)),
+            form: ReleaseEntryKind::Resource(Box::new(put)),
             ..Release::default()
         }
     }
 }
 
 impl Release {
-    fn plain(change: StepChange) -> Release {
+    fn from_single_change(change: StepChange) -> Release {
         Release {
             steps: vec![Step {
                 change,
-                expected: Expected::Anything,
+                expected: StepPrecondition::Anything,
             }],
-            form: Form::Plain,
+            form: ReleaseEntryKind::Plain,
             ..Release::default()
         }
     }
 
     /// Removes configs that were selected from a list. A config that has been deleted and recreated since is kept.
-    pub(in crate::service) fn of_listed(chosen: impl Iterator<Item = (Removal, ConfigId)>) -> Release {
-        let steps = chosen.map(|(removal, id)| (Step::remove(removal, Expected::Anything), id));
+    pub(in crate::service) fn from_selected_removals(
+        chosen: impl Iterator<Item = (Removal, ConfigId)>,
+    ) -> Release {
+        let steps = chosen.map(|(removal, id)| (Step::remove(removal, StepPrecondition::Anything), id));
         let (steps, ids) = steps.unzip();
         Release {
             steps,
-            form: Form::Listed(ids),
+            form: ReleaseEntryKind::Listed(ids),
             ..Release::default()
         }
     }
 
     /// Starts a release of the configs that make up an MCP server or an agent.
-    pub(in crate::service) fn of_ai(namespace: &NamespaceId, name: &str) -> Release {
+    pub(in crate::service) fn for_ai_entry(namespace: &NamespaceId, name: &str) -> Release {
         Release {
             subject: Some((namespace.clone(), name.to_owned())),
             ..Release::default()
@@ -114,9 +116,9 @@ impl Release {
     }
 
     /// Adds a publish. `expected` replaces its own precondition (`casMd5`).
-    pub fn publish(&mut self, publication: Publication, expected: Expected) {
+    pub fn publish(&mut self, publication: Publication, expected: StepPrecondition) {
         let publish = Publish {
-            expectation: Expectation::None,
+            expectation: PublishPrecondition::None,
             earlier: Vec::new(),
             ..*publication.publish
         };
@@ -124,13 +126,13 @@ impl Release {
     }
 
     /// Adds a removal. It is not an error if there is nothing to remove, unless `expected` requires it.
-    pub fn remove(&mut self, removal: Removal, expected: Expected) {
+    pub fn remove(&mut self, removal: Removal, expected: StepPrecondition) {
         self.steps.push(Step::remove(removal, expected));
     }
 
     /// Whether the release changes nothing.
     pub fn is_empty(&self) -> bool {
-        self.steps.is_empty() && !matches!(self.form, Form::Resource(_))
+        self.steps.is_empty() && !matches!(self.form, ReleaseEntryKind::Resource(_))
     }
 
     /// Splits the steps into releases that fit one log entry each.
@@ -150,7 +152,7 @@ impl Release {
                     bytes = size;
                     parts.push(Release {
                         steps: vec![step],
-                        form: Form::Together,
+                        form: ReleaseEntryKind::Together,
                         is_copy: self.is_copy,
                         subject: self.subject.clone(),
                     });
@@ -168,29 +170,31 @@ impl Release {
                 continue;
             };
             publish.earlier.clear();
-            if let Expectation::Md5(md5) = std::mem::replace(&mut publish.expectation, Expectation::None) {
+            if let PublishPrecondition::Md5(md5) =
+                std::mem::replace(&mut publish.expectation, PublishPrecondition::None)
+            {
                 step.expected = match md5 {
-                    md5 if md5 == Md5([0; 16]) => Expected::Nothing,
-                    md5 => Expected::Content(md5),
+                    md5 if md5 == Md5([0; 16]) => StepPrecondition::Nothing,
+                    md5 => StepPrecondition::Content(md5),
                 };
             }
         }
-        if !matches!(self.form, Form::Resource(_)) {
-            self.form = Form::Together;
+        if !matches!(self.form, ReleaseEntryKind::Resource(_)) {
+            self.form = ReleaseEntryKind::Together;
         }
     }
 
     /// Converts the release into a command for the Raft log.
     pub(super) fn into_command(mut self) -> Command {
         match self.form {
-            Form::Resource(put) => Command::Resource(put),
-            Form::Together => Command::ConfigBatch(self.steps),
-            Form::Plain => match self.steps.pop().map(|step| step.change) {
+            ReleaseEntryKind::Resource(put) => Command::Resource(put),
+            ReleaseEntryKind::Together => Command::ConfigBatch(self.steps),
+            ReleaseEntryKind::Plain => match self.steps.pop().map(|step| step.change) {
                 Some(StepChange::Publish(publish)) => Command::ConfigPut(publish),
                 Some(StepChange::Remove(removal)) => Command::ConfigRemove(removal),
                 None => Command::ConfigBatch(Vec::new()),
             },
-            Form::Listed(ids) => {
+            ReleaseEntryKind::Listed(ids) => {
                 let first = self.steps.first_mut().map(|step| step.authorship_mut().clone());
                 let keys = self.steps.iter().map(|step| step.key().clone());
                 Command::ConfigRemoveBatch {

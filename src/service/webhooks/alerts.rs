@@ -9,14 +9,14 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::filter::{Filter, Kind};
+use super::filter::{WebhookEventKind, WebhookFilter};
 use domain::kinds::{AuditSubject, StoredKind};
 use domain::model::{NamespaceId, ServiceKey};
 
 /// Maximum size of the alerts that are stored with a position, in bytes.
 const STORED_BYTES_MAX: usize = 8_192;
 /// Number of known alerts above which alerts are dropped for services that are no longer in the list of lost services.
-const KNOWN_MAX: usize = 2_000;
+const KNOWN_ALERTS_MAX: usize = 2_000;
 /// Maximum number of notices that are queued for a receiver. Above this limit, the newest ones about services and
 /// logins are dropped.
 const QUEUED_NOTICES_MAX: usize = 5_000;
@@ -25,7 +25,7 @@ const QUEUED_NOTICES_MAX: usize = 5_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::service) struct Alert {
-    pub(super) kind: Kind,
+    pub(super) kind: WebhookEventKind,
     /// The affected object: `namespace:group:naming/service`, or the address of a node or of a client.
     pub(super) target: String,
     /// The details that a node reports.
@@ -35,22 +35,25 @@ pub(in crate::service) struct Alert {
 
 impl Alert {
     /// The identity of the alert, which does not include the reason.
-    fn identity(&self) -> (Kind, &str) {
+    fn identity(&self) -> (WebhookEventKind, &str) {
         (self.kind, &self.target)
     }
 
     /// Priority when not all alerts fit: lower ranks come first, because clients can cause any number of the others.
     fn rank(&self) -> u8 {
         match self.kind {
-            Kind::Node => 0,
-            Kind::Backup | Kind::Proxy => 1,
-            Kind::Service => 2,
-            Kind::Login | Kind::Config | Kind::Proposal | Kind::Administration => 3,
+            WebhookEventKind::Node => 0,
+            WebhookEventKind::Backup | WebhookEventKind::Proxy => 1,
+            WebhookEventKind::Service => 2,
+            WebhookEventKind::Login
+            | WebhookEventKind::Config
+            | WebhookEventKind::Proposal
+            | WebhookEventKind::Administration => 3,
         }
     }
 
     fn service(&self) -> Option<ServiceKey> {
-        let subject = AuditSubject::of_resource(StoredKind::Service, &self.target)?;
+        let subject = AuditSubject::from_resource_string(StoredKind::Service, &self.target)?;
         let (group, name) = subject.item?;
         Some(ServiceKey::new(
             &NamespaceId::new(subject.namespace?),
@@ -72,7 +75,7 @@ pub(super) struct AlertNotice {
 
 /// The result of one check by the leader.
 #[derive(Debug, Default)]
-pub(super) struct Findings {
+pub(super) struct AlertCheckResult {
     pub(super) present: BTreeSet<Alert>,
     /// Nodes that were unreachable in this check. They have not recovered, even if it is too early to report them.
     pub(super) silent: BTreeSet<Alert>,
@@ -100,8 +103,8 @@ impl HookAlerts {
     /// dropped.
     pub(super) fn update(
         &mut self,
-        filter: &Filter,
-        found: &Findings,
+        filter: &WebhookFilter,
+        found: &AlertCheckResult,
         has_instances: impl Fn(&ServiceKey) -> bool,
     ) -> u64 {
         let going_on: BTreeSet<_> = found
@@ -111,35 +114,36 @@ impl HookAlerts {
             .map(Alert::identity)
             .collect();
         let is_over = |trouble: &Alert| match trouble.kind {
-            Kind::Service => trouble.service().is_none_or(|key| has_instances(&key)),
+            WebhookEventKind::Service => trouble.service().is_none_or(|key| has_instances(&key)),
             _ => !going_on.contains(&trouble.identity()),
         };
         let (over, known): (BTreeSet<_>, BTreeSet<_>) =
             std::mem::take(&mut self.known).into_iter().partition(is_over);
         let identities: BTreeSet<_> = known.iter().map(Alert::identity).collect();
         let is_new = |trouble: &&Alert| {
-            let is_wanted =
-                trouble.kind != Kind::Service || filter.covers_resource(StoredKind::Service, &trouble.target);
-            let is_of_services = trouble.kind == Kind::Proxy && filter.has_kind(Kind::Service);
+            let is_wanted = trouble.kind != WebhookEventKind::Service
+                || filter.matches_resource(StoredKind::Service, &trouble.target);
+            let is_of_services =
+                trouble.kind == WebhookEventKind::Proxy && filter.has_kind(WebhookEventKind::Service);
             (filter.has_kind(trouble.kind) || is_of_services)
                 && is_wanted
                 && !identities.contains(&trouble.identity())
                 && !is_over(trouble)
         };
-        let begun: Vec<_> = found.present.iter().filter(is_new).cloned().collect();
+        let started: Vec<_> = found.present.iter().filter(is_new).cloned().collect();
         self.known = known;
-        self.known.extend(begun.iter().cloned());
-        if self.known.len() > KNOWN_MAX {
+        self.known.extend(started.iter().cloned());
+        if self.known.len() > KNOWN_ALERTS_MAX {
             self.known
                 .retain(|trouble| going_on.contains(&trouble.identity()));
         }
         // The end of a lockout, or of keeping instances for a proxy, needs no notice.
         let over = over
             .into_iter()
-            .filter(|trouble| !matches!(trouble.kind, Kind::Login | Kind::Proxy));
+            .filter(|trouble| !matches!(trouble.kind, WebhookEventKind::Login | WebhookEventKind::Proxy));
         let notices = over
             .map(|trouble| (trouble, true))
-            .chain(begun.into_iter().map(|trouble| (trouble, false)));
+            .chain(started.into_iter().map(|trouble| (trouble, false)));
         self.waiting
             .extend(notices.map(|(trouble, is_over)| AlertNotice { trouble, is_over }));
         self.waiting.sort_by_key(|notice| notice.trouble.rank());
@@ -149,15 +153,15 @@ impl HookAlerts {
     }
 
     /// The alerts to store with the position; `None` until the receiver has accepted everything.
-    pub(super) fn to_store(&self) -> Option<BTreeSet<Alert>> {
+    pub(super) fn alerts_to_persist(&self) -> Option<BTreeSet<Alert>> {
         if !self.waiting.is_empty() {
             return None;
         }
         let mut ranked: Vec<_> = self.known.iter().collect();
-        ranked.sort_by_key(|trouble| trouble.rank());
+        ranked.sort_by_key(|problem| problem.rank());
         let mut bytes = 0;
-        let fitting = ranked.into_iter().take_while(|trouble| {
-            bytes += serde_json::json!(trouble).to_string().len() + 1;
+        let fitting = ranked.into_iter().take_while(|problem| {
+            bytes += serde_json::json!(problem).to_string().len() + 1;
             bytes <= STORED_BYTES_MAX
         });
         Some(fitting.cloned().collect())
@@ -170,7 +174,7 @@ mod tests {
 
     const NODE: &str = "2 (10.0.0.2:9848)";
 
-    fn alert(kind: Kind, target: &str) -> Alert {
+    fn alert(kind: WebhookEventKind, target: &str) -> Alert {
         Alert {
             kind,
             target: target.to_owned(),
@@ -178,22 +182,26 @@ mod tests {
         }
     }
 
-    fn present(troubles: impl IntoIterator<Item = Alert>) -> Findings {
-        Findings {
-            present: troubles.into_iter().collect(),
+    fn check_result_with_alerts(problems: impl IntoIterator<Item = Alert>) -> AlertCheckResult {
+        AlertCheckResult {
+            present: problems.into_iter().collect(),
             silent: BTreeSet::new(),
         }
     }
 
     /// Targets of the notices for a hook of the namespace `prod`, and whether each is resolved. The receiver accepts
     /// them.
-    fn delivered(troubles: &mut HookAlerts, found: &Findings, have_instances: bool) -> Vec<(String, bool)> {
-        let filter = Filter {
+    fn deliver_notices(
+        problems: &mut HookAlerts,
+        found: &AlertCheckResult,
+        have_instances: bool,
+    ) -> Vec<(String, bool)> {
+        let filter = WebhookFilter {
             namespace_id: "prod".to_owned(),
-            ..Filter::default()
+            ..WebhookFilter::default()
         };
-        assert_eq!(troubles.update(&filter, found, |_| have_instances), 0);
-        let notices = troubles.waiting.drain(..);
+        assert_eq!(problems.update(&filter, found, |_| have_instances), 0);
+        let notices = problems.waiting.drain(..);
         notices
             .map(|notice| (notice.trouble.target, notice.is_over))
             .collect()
@@ -202,57 +210,68 @@ mod tests {
     #[test]
     fn alert_is_sent_once_when_raised_and_once_when_resolved() {
         let pay = "prod:g:naming/pay";
-        let found = present([
-            alert(Kind::Node, NODE),
-            alert(Kind::Service, pay),
-            alert(Kind::Service, "dev:g:naming/pay"),
-            alert(Kind::Login, "10.0.0.9"),
+        let found = check_result_with_alerts([
+            alert(WebhookEventKind::Node, NODE),
+            alert(WebhookEventKind::Service, pay),
+            alert(WebhookEventKind::Service, "dev:g:naming/pay"),
+            alert(WebhookEventKind::Login, "10.0.0.9"),
         ]);
-        let mut troubles = HookAlerts::default();
-        let begun = [NODE, pay, "10.0.0.9"].map(|target| (target.to_owned(), false));
-        assert_eq!(delivered(&mut troubles, &found, false), begun);
-        assert_eq!(delivered(&mut troubles, &found, false), []);
+        let mut problems = HookAlerts::default();
+        let started = [NODE, pay, "10.0.0.9"].map(|target| (target.to_owned(), false));
+        assert_eq!(deliver_notices(&mut problems, &found, false), started);
+        assert_eq!(deliver_notices(&mut problems, &found, false), []);
 
         // A new leader knows of no lost service, and has missed the node only once. Neither counts as recovered.
-        let mut troubles = HookAlerts::new(troubles.to_store().expect("nothing waits"));
-        let first_look = Findings {
+        let mut problems = HookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
+        let first_look = AlertCheckResult {
             present: BTreeSet::new(),
-            silent: BTreeSet::from([alert(Kind::Node, NODE)]),
+            silent: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
         };
-        assert_eq!(delivered(&mut troubles, &first_look, false), []);
+        assert_eq!(deliver_notices(&mut problems, &first_look, false), []);
         assert_eq!(
-            delivered(&mut troubles, &present([]), false),
+            deliver_notices(&mut problems, &check_result_with_alerts([]), false),
             [(NODE.to_owned(), true)]
         );
         assert_eq!(
-            delivered(&mut troubles, &present([]), true),
+            deliver_notices(&mut problems, &check_result_with_alerts([]), true),
             [(pay.to_owned(), true)]
         );
-        assert_eq!(troubles.to_store(), Some(BTreeSet::new()));
+        assert_eq!(problems.alerts_to_persist(), Some(BTreeSet::new()));
     }
 
     #[test]
     fn alert_flood_does_not_hide_lost_node() {
         let services = |from: usize| {
-            (from..from + 1_000).map(|number| alert(Kind::Service, &format!("prod:g:naming/s{number}")))
+            (from..from + 1_000)
+                .map(|number| alert(WebhookEventKind::Service, &format!("prod:g:naming/s{number}")))
         };
-        let mut troubles = HookAlerts::default();
+        let mut problems = HookAlerts::default();
         for round in 0..4 {
             assert_eq!(
-                delivered(&mut troubles, &present(services(round * 1_000)), false).len(),
+                deliver_notices(
+                    &mut problems,
+                    &check_result_with_alerts(services(round * 1_000)),
+                    false
+                )
+                .len(),
                 1_000
             );
-            assert!(troubles.known.len() <= KNOWN_MAX);
+            assert!(problems.known.len() <= KNOWN_ALERTS_MAX);
         }
-        let logins = (0..QUEUED_NOTICES_MAX).map(|number| alert(Kind::Login, &number.to_string()));
-        let found = present(logins.chain([alert(Kind::Node, NODE)]));
-        assert_eq!(troubles.update(&Filter::default(), &found, |_| false), 1);
-        assert_eq!(troubles.waiting[0].trouble.target, NODE);
-        assert_eq!(troubles.to_store(), None, "a new leader must tell them, too");
+        let logins =
+            (0..QUEUED_NOTICES_MAX).map(|number| alert(WebhookEventKind::Login, &number.to_string()));
+        let found = check_result_with_alerts(logins.chain([alert(WebhookEventKind::Node, NODE)]));
+        assert_eq!(problems.update(&WebhookFilter::default(), &found, |_| false), 1);
+        assert_eq!(problems.waiting[0].trouble.target, NODE);
+        assert_eq!(
+            problems.alerts_to_persist(),
+            None,
+            "a new leader must tell them, too"
+        );
 
-        troubles.waiting.clear();
-        let stored = troubles.to_store().expect("nothing waits");
-        assert!(stored.contains(&alert(Kind::Node, NODE)));
+        problems.waiting.clear();
+        let stored = problems.alerts_to_persist().expect("nothing waits");
+        assert!(stored.contains(&alert(WebhookEventKind::Node, NODE)));
         assert!(serde_json::json!(stored).to_string().len() <= STORED_BYTES_MAX + 1);
     }
 }

@@ -20,7 +20,7 @@ const ATTEMPTS_PER_HOOK_MAX: usize = 50;
     schemars(rename = "WebhookDelivery")
 )]
 #[serde(rename_all = "camelCase", default)]
-pub struct Attempt {
+pub struct DeliveryAttempt {
     /// Start time, as Unix time in milliseconds.
     pub(super) at_ms: i64,
     pub(super) took_ms: i64,
@@ -36,10 +36,12 @@ pub struct Attempt {
 
 /// For each hook number, the ID of the webhook that has it, and its attempts, oldest first.
 #[derive(Debug, Default)]
-pub(in crate::service) struct Attempts(Mutex<[(String, VecDeque<Attempt>); HOOKS_MAX as usize]>);
+pub(in crate::service) struct DeliveryAttemptLog(
+    Mutex<[(String, VecDeque<DeliveryAttempt>); HOOKS_MAX as usize]>,
+);
 
-impl Attempts {
-    pub(super) fn record(&self, number: u32, hook: &str, attempt: Attempt) {
+impl DeliveryAttemptLog {
+    pub(super) fn record(&self, number: u32, hook: &str, attempt: DeliveryAttempt) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (id, kept) = &mut all[(number % HOOKS_MAX) as usize];
         if id != hook {
@@ -53,7 +55,7 @@ impl Attempts {
     }
 
     /// Handles [`PeerQuery::Deliveries`].
-    pub(in crate::service) fn of(&self, hook: &str) -> Vec<Attempt> {
+    pub(in crate::service) fn for_hook(&self, hook: &str) -> Vec<DeliveryAttempt> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.iter().filter(|(id, _)| id == hook);
         found.flat_map(|(_, kept)| kept.iter().cloned()).collect()
@@ -65,12 +67,12 @@ impl Webhooks {
     ///
     /// # Errors
     /// There is no hook with this number.
-    pub async fn deliveries(&self, number: u32) -> Result<Vec<Attempt>> {
+    pub async fn deliveries(&self, number: u32) -> Result<Vec<DeliveryAttempt>> {
         let id = self.require_hook(number)?.id;
-        let mut all = self.attempts.of(&id);
+        let mut all = self.attempts.for_hook(&id);
         let others = self
             .others
-            .query_connected::<Vec<Attempt>>(&PeerQuery::Deliveries(id))
+            .query_connected::<Vec<DeliveryAttempt>>(&PeerQuery::Deliveries(id))
             .await;
         all.extend(others.into_iter().flatten());
         all.sort_by_key(|attempt| std::cmp::Reverse(attempt.at_ms));

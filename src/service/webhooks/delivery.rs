@@ -9,16 +9,16 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
-use super::alerts::{Findings, HookAlerts};
-use super::attempts::Attempt;
-use super::filter::Filter;
-use super::hook::{Hook, Progress};
+use super::alerts::{AlertCheckResult, HookAlerts};
+use super::attempts::DeliveryAttempt;
+use super::filter::WebhookFilter;
+use super::hook::{DeliveryPosition, Hook};
 use super::message::{self, CHANGES_MAX};
 use super::sender::{ReceiverResponse, Sender};
 use crate::service::base::caller::Caller;
 use crate::service::base::documents;
 use crate::service::base::failure_log::FailureLog;
-use crate::service::base::outcome::unreadable;
+use crate::service::base::outcome::table_read_error;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
@@ -44,15 +44,15 @@ const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
 /// Maximum retry delay that a receiver can request. The minimum is the first of [`RETRY_DELAYS`].
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 /// Status with which a receiver requests no more messages.
-const GONE: u16 = 410;
+const STATUS_GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
-const TOO_LARGE: u16 = 413;
+const STATUS_PAYLOAD_TOO_LARGE: u16 = 413;
 /// Number of rows that are read at a time.
-const ROWS_MAX: usize = 2_000;
+const READ_BATCH_SIZE: usize = 2_000;
 /// A restored cluster numbers its rows from where the backup ended, so receivers may have seen these numbers. Its
 /// messages therefore add the restore time in milliseconds, multiplied by this factor. No cluster makes this many
 /// changes in a millisecond, and the sum stays below 2^53, which any JSON parser can represent.
-const NUMBERS_PER_MS: u64 = 1_000;
+const RESTORE_OFFSET_PER_MS: u64 = 1_000;
 
 /// Delivers the messages of the hook with this number whenever this node is the leader. Runs until its task is
 /// cancelled.
@@ -80,7 +80,7 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
 /// The rows that a filter selects.
 fn selected_rows(
     state: &Reader,
-    filter: &Filter,
+    filter: &WebhookFilter,
     rows: Vec<(u64, Record)>,
 ) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
     // A proposal that ended long ago has no configs.
@@ -101,9 +101,9 @@ struct Delivery {
     number: u32,
     hook: Hook,
     sender: Sender,
-    progress: Progress,
+    progress: DeliveryPosition,
     /// The position that is stored in the log.
-    stored: Progress,
+    stored: DeliveryPosition,
     stored_at: Instant,
     gathered: PendingBatch,
     /// Number of the first row that was not read.
@@ -127,7 +127,7 @@ struct PendingBatch {
     offset: u64,
     troubles: HookAlerts,
     /// The latest alert check result that has been processed for this hook.
-    noted: Option<Arc<Findings>>,
+    noted: Option<Arc<AlertCheckResult>>,
     /// When the first of the changes was read.
     since: Instant,
 }
@@ -148,7 +148,7 @@ impl Delivery {
         Ok(before.or_else(|| Some(Delivery::new(webhooks, number, hook, progress))))
     }
 
-    fn new(webhooks: &Webhooks, number: u32, hook: Hook, progress: Progress) -> Delivery {
+    fn new(webhooks: &Webhooks, number: u32, hook: Hook, progress: DeliveryPosition) -> Delivery {
         let now = clock::now();
         Delivery {
             number,
@@ -174,12 +174,12 @@ impl Delivery {
 
     async fn step(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
         if self.progress.is_stopped {
-            return self.store(webhooks).await;
+            return self.store_position_if_due(webhooks).await;
         }
         self.queue_alerts(webhooks, registry);
         let now = clock::now();
         if now < self.due {
-            return self.store(webhooks).await;
+            return self.store_position_if_due(webhooks).await;
         }
         let is_quiet = self.read_changes(webhooks).await?;
         let is_late =
@@ -187,20 +187,21 @@ impl Delivery {
         let has_troubles = !self.gathered.troubles.waiting.is_empty();
         if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
-        } else if (is_quiet || is_late || has_troubles) && webhooks.pace.admit(&self.hook, now) {
+        } else if (is_quiet || is_late || has_troubles) && webhooks.pace.try_acquire(&self.hook, now) {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
                 // Store immediately, so that a new leader rarely repeats a message.
-                return self.store_now(webhooks).await;
+                return self.store_position(webhooks).await;
             }
         }
-        self.store(webhooks).await
+        self.store_position_if_due(webhooks).await
     }
 
     /// Queues the alerts that were raised or resolved since the leader's last check.
     fn queue_alerts(&mut self, webhooks: &Webhooks, registry: &Discovery) {
         let PendingBatch { troubles, noted, .. } = &mut self.gathered;
-        let is_new = |found: &Arc<Findings>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
+        let is_new =
+            |found: &Arc<AlertCheckResult>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
         let Some(found) = webhooks.findings.load_full().filter(is_new) else {
             return;
         };
@@ -213,7 +214,7 @@ impl Delivery {
 
     /// Copies the alerts that the receiver knows into the position. Returns true if they changed.
     fn update_stored_alerts(&mut self) -> bool {
-        let known = self.gathered.troubles.to_store();
+        let known = self.gathered.troubles.alerts_to_persist();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
             return false;
         };
@@ -227,15 +228,15 @@ impl Delivery {
         while self.gathered.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
-                let mut rows = state.audit_since(from, ROWS_MAX)?;
+                let mut rows = state.audit_rows_from_number(from, READ_BATCH_SIZE)?;
                 let count = rows.rows.len() as u64;
                 rows.rows = selected_rows(&state, &filter, rows.rows)?;
-                Ok((rows, count, state.restored_ms()?))
+                Ok((rows, count, state.restore_time_ms()?))
             };
             let rows = tokio::task::spawn_blocking(read).await;
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
-            let (rows, count, restored_ms) = rows.map_err(unreadable)?;
-            self.gathered.offset = restored_ms * NUMBERS_PER_MS;
+            let (rows, count, restored_ms) = rows.map_err(table_read_error)?;
+            self.gathered.offset = restored_ms * RESTORE_OFFSET_PER_MS;
             // These audit log rows were removed by retention before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
@@ -255,7 +256,7 @@ impl Delivery {
         let now_ms = clock::wall_ms();
         let count = self.gathered.changes.len().min(self.changes_max);
         let notices = self.gathered.troubles.waiting.len().min(self.changes_max);
-        let message = message::changes(
+        let message = message::changes_message(
             &webhooks.node,
             &self.gathered.changes[..count],
             self.gathered.offset,
@@ -265,7 +266,7 @@ impl Delivery {
         );
         let answered = self.sender.send(&message).await;
         self.sent_at = Some(clock::now());
-        let attempt = Attempt {
+        let attempt = DeliveryAttempt {
             at_ms: now_ms,
             took_ms: clock::wall_ms() - now_ms,
             changes: count,
@@ -277,7 +278,7 @@ impl Delivery {
         webhooks.attempts.record(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
             self.gathered.changes.drain(..count);
-            self.progress = Progress {
+            self.progress = DeliveryPosition {
                 next: self
                     .gathered
                     .changes
@@ -285,13 +286,13 @@ impl Delivery {
                     .map_or(self.read, |(number, _)| *number),
                 resumed: self.progress.resumed,
                 troubles: std::mem::take(&mut self.progress.troubles),
-                ..Progress::default()
+                ..DeliveryPosition::default()
             };
             self.gathered.troubles.waiting.drain(..notices);
             self.attempts = 0;
             return;
         }
-        if answered.status == Some(TOO_LARGE) && count.max(notices) > 1 {
+        if answered.status == Some(STATUS_PAYLOAD_TOO_LARGE) && count.max(notices) > 1 {
             self.changes_max = count.max(notices) / 2;
             return;
         }
@@ -311,19 +312,20 @@ impl Delivery {
             self.attempts += 1;
         }
         let since_ms = *self.progress.failing_since_ms.get_or_insert(now_ms);
-        self.progress.is_stopped = answered.status == Some(GONE) || now_ms - since_ms >= GIVE_UP_AFTER_MS;
+        self.progress.is_stopped =
+            answered.status == Some(STATUS_GONE) || now_ms - since_ms >= GIVE_UP_AFTER_MS;
         let (webhook, host) = (self.number, self.hook.host());
         tracing::warn!(webhook, host, error = answered.error, "webhook delivery failed");
         self.progress.error = answered.error;
     }
 
     /// Writes the position to the log if that is due.
-    async fn store(&mut self, webhooks: &Webhooks) -> Result<()> {
+    async fn store_position_if_due(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
         if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {
             return Ok(());
         }
-        let is_idle = Progress {
+        let is_idle = DeliveryPosition {
             next: self.stored.next,
             ..self.progress.clone()
         } == self.stored;
@@ -331,15 +333,17 @@ impl Delivery {
         if is_idle && !has_sent && now < self.stored_at + IDLE_STORE_INTERVAL {
             return Ok(());
         }
-        self.store_now(webhooks).await
+        self.store_position(webhooks).await
     }
 
     /// Writes the delivery position to the Raft log. Writes nothing if the hook was resumed in the meantime; the next
     /// delivery starts from the resumed position.
-    async fn store_now(&mut self, webhooks: &Webhooks) -> Result<()> {
+    async fn store_position(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
-        let seen = webhooks.documents.current::<Progress>(&self.number);
-        let resumed = documents::value::<Progress>(&seen)?.unwrap_or_default().resumed;
+        let seen = webhooks.documents.current::<DeliveryPosition>(&self.number);
+        let resumed = documents::parse_document::<DeliveryPosition>(&seen)?
+            .unwrap_or_default()
+            .resumed;
         if resumed == self.progress.resumed
             && webhooks
                 .documents

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use domain::access::Resource;
 use domain::ai::mcp;
 use domain::config::Pattern;
-use domain::kinds::{Action, AuditSubject, StoredKind, Topic};
+use domain::kinds::{Action, AuditSubject, StoredKind, WebhookTopic};
 use domain::proposal::ProposedChange;
 use domain::state::{ReadError, Record};
 
@@ -17,7 +17,7 @@ use domain::state::{ReadError, Record};
     schemars(rename = "WebhookEventKind")
 )]
 #[serde(rename_all = "lowercase")]
-pub enum Kind {
+pub enum WebhookEventKind {
     /// Configs are published and deleted.
     Config,
     /// Proposals are opened, approved and published.
@@ -44,9 +44,9 @@ pub enum Kind {
     schemars(rename = "WebhookFilter")
 )]
 #[serde(rename_all = "camelCase", default)]
-pub struct Filter {
+pub struct WebhookFilter {
     /// Kinds of events.
-    pub kinds: Vec<Kind>,
+    pub kinds: Vec<WebhookEventKind>,
     /// Namespace, for events that belong to one.
     pub namespace_id: String,
     /// Group of configs and services.
@@ -55,7 +55,7 @@ pub struct Filter {
     pub data_id: String,
 }
 
-impl Filter {
+impl WebhookFilter {
     /// An audit row as it is sent to the hook; `None` if the filter excludes it. `proposed` returns the configs of a
     /// proposal.
     pub(super) fn select(
@@ -65,49 +65,49 @@ impl Filter {
     ) -> Result<Option<Record>, ReadError> {
         let Some(action) = Action::from_name(&record.action) else {
             // The namespace of the row cannot be determined.
-            let is_told = self.has_kind(Kind::Administration) && self.namespace_id.is_empty();
+            let is_told = self.has_kind(WebhookEventKind::Administration) && self.namespace_id.is_empty();
             return Ok(is_told.then_some(record));
         };
-        let subject = AuditSubject::of(action, &record.target);
+        let subject = AuditSubject::from_audit_row(action, &record.target);
         let kind = match subject.kind.topic() {
-            Some(Topic::Config) => Kind::Config,
-            Some(Topic::Proposal) => Kind::Proposal,
-            Some(Topic::Administration) | None => Kind::Administration,
+            Some(WebhookTopic::Config) => WebhookEventKind::Config,
+            Some(WebhookTopic::Proposal) => WebhookEventKind::Proposal,
+            Some(WebhookTopic::Administration) | None => WebhookEventKind::Administration,
         };
         if !self.has_kind(kind) {
             return Ok(None);
         }
-        if self.covers(subject) {
+        if self.matches_subject(subject) {
             return Ok(Some(record));
         }
         // The row of a proposal names only its first config. The hook gets the first one that matches its filter.
         let Some((id, rest)) =
-            Record::parse_proposal_number(&record.target).filter(|_| kind == Kind::Proposal)
+            Record::parse_proposal_number(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
         else {
             return Ok(None);
         };
         let configs = proposed(id)?;
         let mut names = configs
             .iter()
-            .map(|config| Resource::config(&config.key()).text());
-        let Some(name) = names.find(|name| self.covers_resource(StoredKind::Proposal, name)) else {
+            .map(|config| Resource::config(&config.key()).to_match_string());
+        let Some(name) = names.find(|name| self.matches_resource(StoredKind::Proposal, name)) else {
             return Ok(None);
         };
         record.target = format!("{name} proposal {id}{rest}");
         Ok(Some(record))
     }
 
-    pub(super) fn has_kind(&self, kind: Kind) -> bool {
+    pub(super) fn has_kind(&self, kind: WebhookEventKind) -> bool {
         self.kinds.is_empty() || self.kinds.contains(&kind)
     }
 
     /// Whether the patterns match a string of the form `namespace:group:type/name`.
-    pub(super) fn covers_resource(&self, kind: StoredKind, text: &str) -> bool {
-        AuditSubject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
+    pub(super) fn matches_resource(&self, kind: StoredKind, text: &str) -> bool {
+        AuditSubject::from_resource_string(kind, text).is_some_and(|subject| self.matches_subject(subject))
     }
 
     /// Whether the patterns match the namespace, group and name of a subject, as far as it has them.
-    fn covers(&self, subject: AuditSubject<'_>) -> bool {
+    fn matches_subject(&self, subject: AuditSubject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
             // The namespace of a permission is itself a pattern.
@@ -115,7 +115,7 @@ impl Filter {
         });
         let has_item = subject.item.is_none_or(|(group, name)| {
             // These configs describe tools with their credentials, so they are never sent to a hook.
-            group != mcp::TOOLS && matches(&self.group_name, group) && matches(&self.data_id, name)
+            group != mcp::MCP_TOOLS_GROUP && matches(&self.group_name, group) && matches(&self.data_id, name)
         });
         has_namespace && has_item
     }
@@ -127,9 +127,9 @@ mod tests {
 
     /// The target that a hook for the namespace `dev` gets. Every proposal has a config in `prod` and one in `dev`.
     fn delivered_target(action: Action, target: &str) -> Option<String> {
-        let filter = Filter {
+        let filter = WebhookFilter {
             namespace_id: "dev".to_owned(),
-            ..Filter::default()
+            ..WebhookFilter::default()
         };
         let record = Record {
             action: action.name().to_owned(),

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
+use super::localization::Language;
 use super::message::{Message, TEXT_BYTES_MAX};
-use super::sentences::Language;
 use engine::error::{Error, Result};
 
 /// Prefix of secrets in the plain format.
@@ -51,7 +51,7 @@ impl Format {
     }
 
     /// Maximum number of messages per minute; additional changes are batched. Chat services reject more than 20.
-    pub(super) fn per_minute(self) -> usize {
+    pub(super) fn messages_per_minute_max(self) -> usize {
         match self {
             Format::Plain => 60,
             _ => 15,
@@ -59,7 +59,7 @@ impl Format {
     }
 
     pub(super) fn check_secret(self, secret: &str) -> Result<()> {
-        if self == Format::Plain && !secret.is_empty() && key(secret).is_none() {
+        if self == Format::Plain && !secret.is_empty() && decode_signing_key(secret).is_none() {
             return Err(Error::Invalid(format!(
                 "the webhook secret must be {SECRET_PREFIX} followed by 24 to 64 bytes in base64"
             )));
@@ -70,12 +70,12 @@ impl Format {
     /// The request for a message, signed with the secret as the receiver requires. The plain format is signed in
     /// headers.
     pub(super) fn payload(self, message: &Message, language: Language, secret: &str, now_ms: i64) -> Payload {
-        let text = message.text(language);
+        let text = message.render_text(language);
         let (mut query, seconds) = (String::new(), now_ms.div_euclid(1_000));
         let body = match self {
             Format::Plain => json!(message),
-            Format::Slack => json!({"text": plain_for_slack(&text)}),
-            Format::WeCom => json!({"msgtype": "text", "text": {"content": without_mentions(&text)}}),
+            Format::Slack => json!({"text": escape_slack_markup(&text)}),
+            Format::WeCom => json!({"msgtype": "text", "text": {"content": neutralize_mentions(&text)}}),
             Format::DingTalk => {
                 if !secret.is_empty() {
                     let signature = hmac(secret.as_bytes(), format!("{now_ms}\n{secret}").as_bytes());
@@ -88,7 +88,7 @@ impl Format {
                 json!({"msgtype": "text", "text": {"content": text}})
             }
             Format::Feishu => {
-                let text = without_mentions(&text);
+                let text = neutralize_mentions(&text);
                 let mut body = json!({"msg_type": "text", "content": {"text": text}});
                 if !secret.is_empty() {
                     // Here the string to sign is used as the key, and the signed message is empty.
@@ -105,7 +105,7 @@ impl Format {
 
     /// Whether a response with a success status means that the message was accepted. Chat services return a result code
     /// in the body.
-    pub(super) fn accepts(self, body: &[u8]) -> std::result::Result<(), String> {
+    pub(super) fn check_response_body(self, body: &[u8]) -> std::result::Result<(), String> {
         if matches!(self, Format::Plain | Format::Slack) {
             return Ok(());
         }
@@ -126,14 +126,14 @@ impl Format {
 }
 
 /// Escapes Slack markup. Otherwise `<!channel>` in the reason of a change would notify the entire channel.
-fn plain_for_slack(text: &str) -> String {
+fn escape_slack_markup(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")
 }
 
 /// Neutralizes mentions: `<@ID>` in WeCom, and `<at …>` in Feishu.
-fn without_mentions(text: &str) -> String {
+fn neutralize_mentions(text: &str) -> String {
     let starts = ["@", "at", "At", "aT", "AT"];
     let mut text = starts.iter().fold(text.to_owned(), |text, start| {
         text.replace(&format!("<{start}"), &format!("< {start}"))
@@ -143,7 +143,7 @@ fn without_mentions(text: &str) -> String {
 }
 
 /// The key in a secret of the plain format.
-pub(super) fn key(secret: &str) -> Option<Vec<u8>> {
+pub(super) fn decode_signing_key(secret: &str) -> Option<Vec<u8>> {
     let key = BASE64_STANDARD.decode(secret.strip_prefix(SECRET_PREFIX)?).ok()?;
     (24..=64).contains(&key.len()).then_some(key)
 }
@@ -190,18 +190,18 @@ mod tests {
             (Format::Slack, "ok", None),
             (Format::Plain, "", None),
         ] {
-            let refused = form.accepts(answer.as_bytes()).err();
+            let refused = form.check_response_body(answer.as_bytes()).err();
             assert_eq!(refused.as_deref(), why, "{answer}");
         }
     }
 
     #[test]
     fn change_reason_cannot_mention_users() {
-        assert_eq!(plain_for_slack("a & <!channel>"), "a &amp; &lt;!channel&gt;");
+        assert_eq!(escape_slack_markup("a & <!channel>"), "a &amp; &lt;!channel&gt;");
         assert_eq!(
-            without_mentions("<@boss> <at id=all> <AT> a<b"),
+            neutralize_mentions("<@boss> <at id=all> <AT> a<b"),
             "< @boss> < at id=all> < AT> a<b"
         );
-        assert_eq!(without_mentions(&"<@".repeat(1_000)).len(), TEXT_BYTES_MAX);
+        assert_eq!(neutralize_mentions(&"<@".repeat(1_000)).len(), TEXT_BYTES_MAX);
     }
 }

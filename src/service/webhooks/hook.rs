@@ -7,17 +7,17 @@ use http::Uri;
 use serde::{Deserialize, Serialize};
 
 use super::alerts::Alert;
-use super::filter::Filter;
+use super::filter::WebhookFilter;
 use super::format::Format;
-use super::sentences::Language;
-use domain::kinds::document::{Document, DocumentSnapshot, WEBHOOK};
+use super::localization::Language;
+use domain::kinds::document::{Document, DocumentSnapshot, WEBHOOK_PREFIX};
 use engine::error::{Error, Result};
 use engine::probe::AddressGuard;
 
 /// Maximum length of names and patterns, in bytes.
-const TEXT_MAX: usize = 256;
+const FIELD_BYTES_MAX: usize = 256;
 /// Maximum length of URLs and secrets, in bytes.
-const SECRET_MAX: usize = 2_048;
+const SECRET_BYTES_MAX: usize = 2_048;
 
 /// A stored webhook.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ pub struct Hook {
     #[serde(skip_serializing_if = "Language::is_default")]
     pub language: Language,
     /// The events that the hook subscribes to.
-    pub filter: Filter,
+    pub filter: WebhookFilter,
     /// Whether the hook is enabled.
     pub is_on: bool,
 }
@@ -46,7 +46,7 @@ impl Document for Hook {
     type Key = u32;
 
     fn name(number: &u32) -> String {
-        format!("{WEBHOOK}:{number}")
+        format!("{WEBHOOK_PREFIX}:{number}")
     }
 }
 
@@ -64,7 +64,7 @@ pub struct HookChange {
     /// Language of chat messages.
     pub language: Option<Language>,
     /// The events that the hook subscribes to.
-    pub filter: Option<Filter>,
+    pub filter: Option<WebhookFilter>,
     /// Whether the hook is enabled.
     pub is_on: Option<bool>,
 }
@@ -105,7 +105,7 @@ impl Hook {
             ));
         }
         match self.address() {
-            Some((address, port)) if !guard.allows(address, port) => Err(Error::Invalid(format!(
+            Some((address, port)) if !guard.allows_address(address, port) => Err(Error::Invalid(format!(
                 "{address} is not allowed: it is this host, a link-local address or a metadata service; use \
                  RNACOS_WEBHOOK_NETWORKS to allow additional networks"
             ))),
@@ -114,7 +114,7 @@ impl Hook {
     }
 
     /// Applies the fields that are set.
-    pub(super) fn change(&mut self, change: HookChange) -> Result<()> {
+    pub(super) fn apply_change(&mut self, change: HookChange) -> Result<()> {
         let HookChange {
             name,
             url,
@@ -134,16 +134,16 @@ impl Hook {
             }
             None => Ok(()),
         };
-        set(&mut self.name, "name", name, TEXT_MAX)?;
-        set(&mut self.url, "url", url, SECRET_MAX)?;
-        set(&mut self.secret, "secret", secret, SECRET_MAX)?;
+        set(&mut self.name, "name", name, FIELD_BYTES_MAX)?;
+        set(&mut self.url, "url", url, SECRET_BYTES_MAX)?;
+        set(&mut self.secret, "secret", secret, SECRET_BYTES_MAX)?;
         self.form = form.unwrap_or(self.form);
         self.language = language.unwrap_or(self.language);
         self.is_on = is_on.unwrap_or(self.is_on);
         if let Some(filter) = filter {
             self.filter = filter;
         }
-        let Filter {
+        let WebhookFilter {
             kinds: _,
             namespace_id,
             group_name,
@@ -151,10 +151,10 @@ impl Hook {
         } = &self.filter;
         if [namespace_id, group_name, data_id]
             .iter()
-            .any(|pattern| pattern.len() > TEXT_MAX)
+            .any(|pattern| pattern.len() > FIELD_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "filter exceeds the maximum length of {TEXT_MAX}"
+                "filter exceeds the maximum length of {FIELD_BYTES_MAX}"
             )));
         }
         let uri: Option<Uri> = self.url.parse().ok();
@@ -175,7 +175,7 @@ impl Hook {
 /// The delivery position of a hook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Progress {
+pub(super) struct DeliveryPosition {
     /// Number of the first audit row that was not sent.
     pub(super) next: u64,
     /// Number of audit rows that were skipped by an operator or removed by retention. The next message reports it.
@@ -193,23 +193,23 @@ pub(super) struct Progress {
     pub(super) troubles: BTreeSet<Alert>,
 }
 
-impl Document for Progress {
+impl Document for DeliveryPosition {
     type Key = u32;
 
     fn name(number: &u32) -> String {
-        format!("{WEBHOOK}-progress:{number}")
+        format!("{WEBHOOK_PREFIX}-progress:{number}")
     }
 }
 
-impl Progress {
+impl DeliveryPosition {
     /// A position at this row that replaces the one that was read, and restarts the delivery.
-    pub(super) fn starting_at(next: u64, seen: &DocumentSnapshot) -> Progress {
+    pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryPosition {
         // No delivery runs with a position that cannot be read, so its count does not matter.
-        let before = seen.value::<Progress>().ok().flatten();
-        Progress {
+        let before = seen.value::<DeliveryPosition>().ok().flatten();
+        DeliveryPosition {
             next,
             resumed: before.map_or(0, |before| before.resumed) + 1,
-            ..Progress::default()
+            ..DeliveryPosition::default()
         }
     }
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::alerts::AlertNotice;
-use super::sentences::Language;
+use super::localization::Language;
 use crate::service::base::node::ThisNode;
 use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
@@ -65,20 +65,20 @@ struct ReportedChange {
 }
 
 /// Builds a test message, which contains no changes.
-pub(super) fn test(node: &ThisNode, now_ms: i64) -> Message {
+pub(super) fn test_message(node: &ThisNode, now_ms: i64) -> Message {
     Message {
         r#type: "test",
-        ..changes(node, &[], 0, &[], 0, now_ms)
+        ..changes_message(node, &[], 0, &[], 0, now_ms)
     }
 }
 
 /// A message about changes and alerts. `offset` is added to the numbers of the changes; `missed` is the number of
 /// changes that were skipped before them.
-pub(super) fn changes(
+pub(super) fn changes_message(
     node: &ThisNode,
     records: &[(u64, Record)],
     offset: u64,
-    troubles: &[AlertNotice],
+    problems: &[AlertNotice],
     missed: u64,
     now_ms: i64,
 ) -> Message {
@@ -93,7 +93,7 @@ pub(super) fn changes(
         cluster_id: id,
         sent_ms: now_ms,
         missed,
-        troubles: troubles.to_vec(),
+        troubles: problems.to_vec(),
         changes: records
             .iter()
             .map(|(number, record)| ReportedChange {
@@ -108,15 +108,15 @@ pub(super) fn changes(
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
                 release: Some(record.release).filter(|id| *id != 0),
-                link: link(node, record),
+                link: console_link(node, record),
             })
             .collect(),
     }
 }
 
 /// The console page that shows the diff.
-fn link(node: &ThisNode, record: &Record) -> Option<String> {
-    let subject = AuditSubject::of(Action::from_name(&record.action)?, &record.target);
+fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
+    let subject = AuditSubject::from_audit_row(Action::from_name(&record.action)?, &record.target);
     let page = match subject.kind {
         StoredKind::Proposal => format!("proposals/{}", Record::parse_proposal_number(&record.target)?.0),
         StoredKind::Config => {
@@ -130,7 +130,7 @@ fn link(node: &ThisNode, record: &Record) -> Option<String> {
 
 impl Message {
     /// The human-readable text. Alerts come first, so that no limit truncates them.
-    pub(super) fn text(&self, language: Language) -> String {
+    pub(super) fn render_text(&self, language: Language) -> String {
         let head = match (self.r#type, self.changes.len()) {
             ("test", _) => ["{0}: this is a test.", "{0}：这是一条测试消息。"],
             (_, 0 | 1) => ["{0}:", "{0}："],
@@ -148,7 +148,7 @@ impl Message {
             self.troubles
                 .iter()
                 .take(LINES_MAX)
-                .map(|notice| language.alert(notice)),
+                .map(|notice| language.render_alert(notice)),
         );
         lines.extend(counted(
             ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
@@ -160,7 +160,7 @@ impl Message {
             } else {
                 &change.user
             };
-            language.change(who, &change.action, &change.target, &change.reason)
+            language.render_change(who, &change.action, &change.target, &change.reason)
         }));
         lines.extend(counted(
             ["More changes in the audit log: {0}.", "另有 {0} 项，见审计日志。"],
@@ -193,7 +193,7 @@ impl Message {
 #[cfg(test)]
 mod tests {
     use super::super::alerts::Alert;
-    use super::super::filter::Kind;
+    use super::super::filter::WebhookEventKind;
     use super::*;
 
     fn message(numbers: &[u64], nodes: &[&str], sent_ms: i64) -> Message {
@@ -203,7 +203,7 @@ mod tests {
         };
         let notice = |node: &&str| AlertNotice {
             trouble: Alert {
-                kind: Kind::Node,
+                kind: WebhookEventKind::Node,
                 target: (*node).to_owned(),
                 reason: String::new(),
             },

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Webhooks;
-use super::alerts::{Alert, Findings};
-use super::filter::Kind;
+use super::alerts::{Alert, AlertCheckResult};
+use super::filter::WebhookEventKind;
 use crate::service::access::Access;
 use crate::service::backup::Backups;
 use crate::service::base::node::ThisNode;
@@ -25,7 +25,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const LOCKOUT_ALERT_MS: i64 = 300_000;
 
 /// The background task that collects alerts, with the services that it queries.
-pub struct Monitor {
+pub struct AlertMonitor {
     /// The webhooks that receive the detected alerts.
     pub webhooks: Arc<Webhooks>,
     /// Reports the addresses that are locked out.
@@ -42,7 +42,7 @@ pub struct Monitor {
     pub others: PeerQuerier,
 }
 
-impl Monitor {
+impl AlertMonitor {
     /// Checks for problems while this node is the leader. Runs until its task is cancelled.
     pub async fn run(self) {
         let mut silent = BTreeSet::new();
@@ -69,14 +69,15 @@ impl Monitor {
             }
             // A leader that runs an older version could not read a stored delivery position that contains this alert
             // kind.
-            found.retain(|trouble| {
-                trouble.kind != Kind::Proxy || webhooks.state.has(Feature::WebhookLanguages)
+            found.retain(|problem| {
+                problem.kind != WebhookEventKind::Proxy
+                    || webhooks.state.has_feature(Feature::WebhookLanguages)
             });
             found.extend(self.lost_services());
             let now_silent = self.unreachable_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
-            webhooks.findings.store(Some(Arc::new(Findings {
+            webhooks.findings.store(Some(Arc::new(AlertCheckResult {
                 present: found,
                 silent: silent.clone(),
             })));
@@ -86,7 +87,7 @@ impl Monitor {
     fn lost_services(&self) -> impl Iterator<Item = Alert> {
         let lost = (self.lost_services)().into_iter();
         lost.map(|service| Alert {
-            kind: Kind::Service,
+            kind: WebhookEventKind::Service,
             target: domain::access::Resource::service(&service).to_string(),
             reason: String::new(),
         })
@@ -100,7 +101,7 @@ impl Monitor {
         let silent = members.filter(|member| !living.contains(&member.id.0));
         silent
             .map(|member| Alert {
-                kind: Kind::Node,
+                kind: WebhookEventKind::Node,
                 target: format!("{} ({})", member.id.0, member.address),
                 reason: String::new(),
             })
@@ -119,20 +120,20 @@ pub(in crate::service) fn local_alerts(
     let refused = access.locked_out_since(since_ms).into_iter();
     let mut found: BTreeSet<_> = refused
         .map(|address| Alert {
-            kind: Kind::Login,
+            kind: WebhookEventKind::Login,
             target: address,
             reason: String::new(),
         })
         .collect();
     found.extend(proxied.failed_proxies().into_iter().map(|proxy| Alert {
-        kind: Kind::Proxy,
+        kind: WebhookEventKind::Proxy,
         target: proxy.to_string(),
         reason: String::new(),
     }));
     let failure = backups.results().failure;
     if !failure.is_empty() {
         found.insert(Alert {
-            kind: Kind::Backup,
+            kind: WebhookEventKind::Backup,
             target: node.address(),
             reason: failure.chars().take(200).collect(),
         });

@@ -37,19 +37,19 @@ impl std::fmt::Debug for WebhookRateLimiter {
 
 impl WebhookRateLimiter {
     /// Counts a message if the rate limit allows it. Returns false if it must wait.
-    pub(super) fn admit(&self, hook: &Hook, now: Instant) -> bool {
-        let mut all = self.recent(now);
+    pub(super) fn try_acquire(&self, hook: &Hook, now: Instant) -> bool {
+        let mut all = self.lock_recent_windows(now);
         let sent = all.entry(receiver_key(hook)).or_default();
-        let is_free = sent.not_before.is_none() && sent.times.len() < hook.form.per_minute();
+        let is_free = sent.not_before.is_none() && sent.times.len() < hook.form.messages_per_minute_max();
         sent.times.extend(is_free.then_some(now));
         is_free
     }
 
     /// Counts a test message, which is exempt from the limit.
-    pub(super) fn count(&self, hook: &Hook, now: Instant) {
-        let mut all = self.recent(now);
+    pub(super) fn record_test_message(&self, hook: &Hook, now: Instant) {
+        let mut all = self.lock_recent_windows(now);
         let times = &mut all.entry(receiver_key(hook)).or_default().times;
-        if times.len() >= hook.form.per_minute() {
+        if times.len() >= hook.form.messages_per_minute_max() {
             times.pop_front();
         }
         times.push_back(now);
@@ -58,11 +58,14 @@ impl WebhookRateLimiter {
     /// Pauses all hooks of a bot. Other receivers have no shared limit.
     pub(super) fn pause(&self, hook: &Hook, now: Instant, pause: Duration) {
         if hook.form != Format::Plain {
-            self.recent(now).entry(receiver_key(hook)).or_default().not_before = Some(now + pause);
+            self.lock_recent_windows(now)
+                .entry(receiver_key(hook))
+                .or_default()
+                .not_before = Some(now + pause);
         }
     }
 
-    fn recent(&self, now: Instant) -> MutexGuard<'_, HashMap<String, ReceiverWindow>> {
+    fn lock_recent_windows(&self, now: Instant) -> MutexGuard<'_, HashMap<String, ReceiverWindow>> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, sent| {
             sent.times.retain(|time| now < *time + RATE_WINDOW);
@@ -97,7 +100,7 @@ fn receiver_key(hook: &Hook) -> String {
 mod tests {
     use super::*;
 
-    fn robot(id: &str, url: &str) -> Hook {
+    fn bot_hook(id: &str, url: &str) -> Hook {
         Hook {
             id: id.to_owned(),
             url: url.to_owned(),
@@ -108,22 +111,22 @@ mod tests {
 
     #[test]
     fn hooks_of_one_bot_share_rate_limit_and_pauses() {
-        let one = robot("1", "https://chat.example/send?access_token=a");
-        let same = robot("2", "https://Chat.example:443/send?x=1&access_token=a");
-        let other = robot("3", "https://chat.example/send?access_token=b");
+        let one = bot_hook("1", "https://chat.example/send?access_token=a");
+        let same = bot_hook("2", "https://Chat.example:443/send?x=1&access_token=a");
+        let other = bot_hook("3", "https://chat.example/send?access_token=b");
         let (pace, now) = (WebhookRateLimiter::default(), engine::clock::now());
-        pace.count(&one, now);
+        pace.record_test_message(&one, now);
         let admitted = [&one, &same]
             .repeat(20)
             .into_iter()
-            .filter(|hook| pace.admit(hook, now));
+            .filter(|hook| pace.try_acquire(hook, now));
         assert_eq!(admitted.count(), 14);
-        assert!(pace.admit(&other, now));
-        assert!(pace.admit(&same, now + RATE_WINDOW));
+        assert!(pace.try_acquire(&other, now));
+        assert!(pace.try_acquire(&same, now + RATE_WINDOW));
 
         pace.pause(&one, now + RATE_WINDOW, 2 * RATE_WINDOW);
-        assert!(!pace.admit(&same, now + 2 * RATE_WINDOW));
-        assert!(pace.admit(&same, now + 3 * RATE_WINDOW));
-        assert_eq!(pace.recent(now + 4 * RATE_WINDOW).len(), 0);
+        assert!(!pace.try_acquire(&same, now + 2 * RATE_WINDOW));
+        assert!(pace.try_acquire(&same, now + 3 * RATE_WINDOW));
+        assert_eq!(pace.lock_recent_windows(now + 4 * RATE_WINDOW).len(), 0);
     }
 }

@@ -8,10 +8,10 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
 use http::{HeaderMap, Request, Uri};
 use serde::Serialize;
 
-use super::format::{Format, Payload, SECRET_PREFIX, hmac, key};
+use super::format::{Format, Payload, SECRET_PREFIX, decode_signing_key, hmac};
 use super::hook::Hook;
+use super::localization::Language;
 use super::message::Message;
-use super::sentences::Language;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
 use engine::probe::AddressGuard;
@@ -49,7 +49,7 @@ pub struct ReceiverResponse {
 
 /// How this server reaches receivers.
 #[derive(Clone, Debug)]
-pub struct Egress {
+pub struct EgressSettings {
     /// Restricts the addresses that receivers may have.
     pub guard: AddressGuard,
     /// The proxy, if there is one.
@@ -71,7 +71,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    pub(super) fn new(hook: &Hook, egress: &Egress) -> Sender {
+    pub(super) fn new(hook: &Hook, egress: &EgressSettings) -> Sender {
         let uri: Uri = hook.url.parse().unwrap_or_default();
         // Unlike `path_and_query`, `path` is never empty.
         let query = uri.query().map(|query| format!("?{query}"));
@@ -82,12 +82,12 @@ impl Sender {
             target: format!("{}{}", uri.path(), query.unwrap_or_default()),
             id: hook.id.clone(),
             round: rand::random(),
-            client: client(&hook.url, egress).map_err(|error| without_path(&error)),
+            client: client(&hook.url, egress).map_err(|error| redact_url_path(&error)),
         }
     }
 
     pub(super) async fn send(&mut self, message: &Message) -> ReceiverResponse {
-        let sent = tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(message)).await;
+        let sent = tokio::time::timeout(REQUEST_TIMEOUT, self.send_request(message)).await;
         let late = || {
             Err(format!(
                 "no complete response within {} s",
@@ -101,7 +101,7 @@ impl Sender {
             })
     }
 
-    async fn exchange(&mut self, message: &Message) -> Result<ReceiverResponse, String> {
+    async fn send_request(&mut self, message: &Message) -> Result<ReceiverResponse, String> {
         let now_ms = clock::wall_ms();
         let Payload { query, body } = self.form.payload(message, self.language, &self.secret, now_ms);
         let separator = if self.target.contains('?') { "&" } else { "?" };
@@ -122,24 +122,24 @@ impl Sender {
         }
         let client = self.client.as_mut().map_err(|error| error.clone())?;
         if let Some(login) = &client.route().url.login {
-            request = request.header(AUTHORIZATION, login.basic());
+            request = request.header(AUTHORIZATION, login.basic_auth_header());
         }
         let request = request.body(body).map_err(|_| "invalid URL".to_owned())?;
         let (head, body) = client
             .stream(request)
             .await
-            .map_err(|error| without_path(&error))?
+            .map_err(|error| redact_url_path(&error))?
             .into_parts();
         let read = body.read_to_end().await;
         // For the plain format only the status matters, so its receivers may return any body.
         let body = match (read, self.form) {
             (Ok(body), _) => body,
             (Err(_), Format::Plain) => Default::default(),
-            (Err(error), _) => return Err(without_path(&error)),
+            (Err(error), _) => return Err(redact_url_path(&error)),
         };
         let accepted = match head.status {
             status if !status.is_success() => Err(format!("the receiver returned {status}")),
-            _ => self.form.accepts(&body),
+            _ => self.form.check_response_body(&body),
         };
         if accepted.is_ok() {
             self.round = rand::random();
@@ -173,10 +173,13 @@ fn retry_after(headers: &HeaderMap, now_ms: i64) -> Option<Duration> {
 /// The signature of a message, according to Standard Webhooks.
 fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     let signed = [format!("{id}.{seconds}.").as_bytes(), body].concat();
-    format!("v1,{}", hmac(&key(secret).unwrap_or_default(), &signed))
+    format!(
+        "v1,{}",
+        hmac(&decode_signing_key(secret).unwrap_or_default(), &signed)
+    )
 }
 
-fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
+fn client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
     let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
     // Each request specifies its full path.
@@ -184,21 +187,21 @@ fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
     let proxy = egress
         .proxy
         .as_ref()
-        .and_then(|proxy| proxy.url_for(&url.host, url.port));
+        .and_then(|proxy| proxy.url_for_host(&url.host, url.port));
     HttpClient::new(Route {
         proxy: proxy.map(Url::parse).transpose()?,
-        rule: AddressRule::new(move |address, port| guard.allows(address, port)),
+        rule: AddressRule::new(move |address, port| guard.allows_address(address, port)),
         limits: Limits {
             connect: REQUEST_TIMEOUT,
             answer: REQUEST_TIMEOUT,
             body_bytes: RESPONSE_BYTES_MAX,
         },
-        ..Route::to(url)
+        ..Route::direct(url)
     })
 }
 
 /// An error without the path and the query, which may contain a token.
-fn without_path(error: &HttpError) -> String {
+fn redact_url_path(error: &HttpError) -> String {
     match error {
         HttpError::NotUrl(_) => "invalid URL".to_owned(),
         error => error.to_string(),
@@ -212,7 +215,7 @@ mod tests {
     /// `client::http` applies this guard to each address of a host name, as its tests show. Nothing is contacted here.
     #[test]
     fn address_guard_applies_to_deliveries() {
-        let egress = Egress {
+        let egress = EgressSettings {
             guard: AddressGuard::default(),
             proxy: None,
         };
@@ -220,7 +223,7 @@ mod tests {
         let client = client(url, &egress).expect("a client");
         let allows = |address: &str| {
             let rule = &client.route().rule;
-            rule.allows(address.parse().expect("an address"), 80)
+            rule.allows_address(address.parse().expect("an address"), 80)
         };
         for refused in [
             "127.0.0.1",
@@ -240,7 +243,7 @@ mod tests {
             ("RNACOS_HTTP_PROXY", "http://proxy:3128"),
             ("RNACOS_NO_PROXY", "corp.example"),
         ];
-        let egress = Egress {
+        let egress = EgressSettings {
             guard: AddressGuard::default(),
             proxy: engine::settings::Settings::with(&settings)
                 .expect("settings")

@@ -13,13 +13,13 @@ use crate::data_dir::{DataDir, InitStage, InitialContents};
 use crate::dir::{self, DataDirLock, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::Faults;
-use crate::hard_state::BaseRecord;
+use crate::hard_state::CompactionRecord;
 use crate::space::{DiskBudget, statvfs};
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
 /// Margin for the timestamps of instance lists. Clients of the old cluster ignore lists with a lower timestamp than
 /// they have seen, and those timestamps were ahead of the wall clock by up to one minute per node crash.
-const STAMPS_AHEAD_MS: u64 = 5 * 60_000;
+const TIMESTAMP_MARGIN_MS: u64 = 5 * 60_000;
 
 /// The node that will own the new data directory.
 #[derive(Clone, Debug)]
@@ -40,21 +40,23 @@ pub struct NewNode {
 ///
 /// # Errors
 /// The directory is not empty, or the disk has too little space.
-pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> {
+pub fn check_restore_target(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> {
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
     if dir::exists(&paths.root)? {
         dir::reject_foreign_files(&paths)?;
-        let is_used = dir::exists(&paths.format())? || dir::exists(&paths.mark())?;
-        if is_used && !dir::exists(&paths.restoring())? {
+        let is_used = dir::exists(&paths.format())? || dir::exists(&paths.mark_file())?;
+        if is_used && !dir::exists(&paths.restore_marker_file())? {
             return Err(OpenError::HoldsData { folder: paths.root });
         }
     }
-    let mut folders = paths.root.ancestors();
-    let existing = folders.find(|folder| folder.is_dir()).unwrap_or(Path::new("."));
+    let mut dirs = paths.root.ancestors();
+    let existing = dirs
+        .find(|directory| directory.is_dir())
+        .unwrap_or(Path::new("."));
     DiskBudget::new(statvfs(existing), None)
-        .check_snapshot(file.size_bytes())
+        .check_space_for_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
     Ok(())
 }
@@ -79,24 +81,25 @@ pub fn restore(
     dir::create_directory_durably(&paths.root)?;
     dir::reject_foreign_files(&paths)?;
     let lock = DataDirLock::take(&paths)?;
-    if dir::exists(&paths.restoring())? {
-        remove_unfinished(&paths).map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
+    if dir::exists(&paths.restore_marker_file())? {
+        remove_unfinished_restore(&paths)
+            .map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
     }
-    let mut folder = DataDir::read(paths.clone(), lock, Faults::default())?;
-    if folder.stage()? != InitStage::Empty {
+    let mut directory = DataDir::read(paths.clone(), lock, Faults::default())?;
+    if directory.stage()? != InitStage::Empty {
         return Err(OpenError::HoldsData { folder: paths.root });
     }
     // The restored data needs about as much space as the file.
     DiskBudget::new(statvfs(&paths.root), None)
-        .check_snapshot(file.size_bytes())
+        .check_space_for_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
     let (stream, point) = file.stream()?;
-    let configuration = only_member(node);
-    dir::write_file_atomically(&paths.restoring(), b"")?;
-    folder.begin(node.id, node.incarnation, Some(node.cluster_id))?;
+    let configuration = single_member_configuration(node);
+    dir::write_file_atomically(&paths.restore_marker_file(), b"")?;
+    directory.begin_init(node.id, node.incarnation, Some(node.cluster_id))?;
     let beginning = InitialContents {
         first: None,
-        base: BaseRecord {
+        base: CompactionRecord {
             base: point,
             membership: Some((point.id.index, configuration.clone())),
         },
@@ -110,11 +113,11 @@ pub fn restore(
             Some(Ok((key, Some(change(&row, (point, &configuration))))))
         }
         Err(error) => {
-            damage = Some(file.error(error));
+            damage = Some(file.to_open_error(error));
             None
         }
     });
-    let filled = folder.complete(node.cluster_id, &beginning, &memberships, |tables| {
+    let filled = directory.finish_init_with_contents(node.cluster_id, &beginning, &memberships, |tables| {
         tables.store().write_run(point, file.size_bytes(), rows)
     });
     if let Some(damage) = damage {
@@ -122,8 +125,8 @@ pub fn restore(
     }
     filled?;
     WatermarkFile::in_directory(&paths.root).store(watermark_awaiting_clients(node.now_ms))?;
-    fs::remove_file(paths.restoring())
-        .map_err(|source| OpenError::io("cannot remove", paths.restoring(), source))?;
+    fs::remove_file(paths.restore_marker_file())
+        .map_err(|source| OpenError::io("cannot remove", paths.restore_marker_file(), source))?;
     dir::sync_directory(&paths.root)?;
     Ok(point)
 }
@@ -131,13 +134,13 @@ pub fn restore(
 /// Makes the node wait for the clients of the old cluster before it reports their instances as missing.
 fn watermark_awaiting_clients(now_ms: u64) -> Watermark {
     Watermark {
-        reserved: now_ms.saturating_add(STAMPS_AHEAD_MS),
+        reserved: now_ms.saturating_add(TIMESTAMP_MARGIN_MS),
         in_use: true,
         ahead_ms: 0,
     }
 }
 
-fn only_member(node: &NewNode) -> Configuration {
+fn single_member_configuration(node: &NewNode) -> Configuration {
     let member = Member {
         id: node.id,
         incarnation: node.incarnation,
@@ -151,11 +154,11 @@ fn only_member(node: &NewNode) -> Configuration {
 }
 
 /// Removes the data of an unfinished restore. The backup contains all of it.
-fn remove_unfinished(paths: &Paths) -> io::Result<()> {
-    for folder in [paths.wal(), paths.state(), paths.snapshots()] {
-        ignore_not_found(fs::remove_dir_all(folder))?;
+fn remove_unfinished_restore(paths: &Paths) -> io::Result<()> {
+    for dir in [paths.wal(), paths.state(), paths.snapshots()] {
+        ignore_not_found(fs::remove_dir_all(dir))?;
     }
-    for file in [paths.format(), paths.members(), paths.mark()] {
+    for file in [paths.format(), paths.members_file(), paths.mark_file()] {
         ignore_not_found(fs::remove_file(file))?;
     }
     Ok(())

@@ -28,13 +28,13 @@ use crate::dir;
 use crate::error::StorageError;
 use crate::platform::{self, FileExt as _};
 
-const CURRENT_BYTES: usize = 8 + 16 + 1;
+const CURRENT_FILE_BYTES: usize = 8 + 16 + 1;
 const ENTRY_BYTES: usize = 8 + 1 + 16 + 8;
 const TRAILER_BYTES: usize = 6 + 16 + 8 + 8;
 
 /// Number of bytes read from the end of each table at startup. They include the table of contents, which has about 200
 /// bytes.
-const END_BYTES: u64 = 4 << 10;
+const TABLE_TAIL_BYTES: u64 = 4 << 10;
 
 /// Size of the chunks in which a table is verified.
 const VERIFY_CHUNK_BYTES: usize = 1 << 20;
@@ -56,29 +56,29 @@ impl Manifest {
     pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, CorruptionMessage>, StorageError> {
         let path = keyspace.join("current");
         let Some(current) = dir::read(&path)? else {
-            return Ok(Err(missing(&path)));
+            return Ok(Err(missing_file_message(&path)));
         };
-        if current.len() != CURRENT_BYTES {
+        if current.len() != CURRENT_FILE_BYTES {
             let (path, found) = (path.display(), current.len());
             return Ok(Err(format!(
-                "{path} has size {found}, expected {CURRENT_BYTES} bytes"
+                "{path} has size {found}, expected {CURRENT_FILE_BYTES} bytes"
             )));
         }
         let mut fields = FieldReader(&current);
         let (number, checksum, kind) = (fields.u64(), fields.u128(), fields.u8());
         let path = keyspace.join(format!("v{number}"));
         let Some(list) = dir::read(&path)? else {
-            return Ok(Err(missing(&path)));
+            return Ok(Err(missing_file_message(&path)));
         };
         let is_intact = kind == 0 && xxh3_128(&list) == checksum;
         let tables = is_intact.then(|| listed_tables(keyspace, &list)).flatten();
         Ok(tables
             .map(|tables| Manifest { number, tables })
-            .ok_or_else(|| mismatch(&path)))
+            .ok_or_else(|| checksum_mismatch_message(&path)))
     }
 
     /// Rewrites `current` to reference the newest manifest whose tables are all intact. Returns false if there is none.
-    pub(crate) fn restore_current(keyspace: &Path) -> Result<bool, StorageError> {
+    pub(crate) fn restore_current_file(keyspace: &Path) -> Result<bool, StorageError> {
         let names = dir::list(keyspace)?;
         let mut numbers: Vec<u64> = names
             .iter()
@@ -90,7 +90,7 @@ impl Manifest {
             let Some(tables) = listed_tables(keyspace, &list) else {
                 continue;
             };
-            if super::verify_all(&tables)?.is_empty() {
+            if super::verify_tables(&tables)?.is_empty() {
                 let current = [&number.to_le_bytes()[..], &xxh3_128(&list).to_le_bytes(), &[0]].concat();
                 dir::write_file_atomically(&keyspace.join("current"), &current)?;
                 return Ok(true);
@@ -114,10 +114,10 @@ pub(crate) struct TableFile {
 
 impl TableFile {
     /// Checks the end of the file. fjall trusts the numbers there, and can run out of memory if they are wrong.
-    pub(crate) fn check_end(&self) -> Result<Option<CorruptionMessage>, StorageError> {
+    pub(crate) fn check_trailer(&self) -> Result<Option<CorruptionMessage>, StorageError> {
         self.check(|file| {
             let size = file.metadata()?.len();
-            let offset = size.saturating_sub(END_BYTES);
+            let offset = size.saturating_sub(TABLE_TAIL_BYTES);
             let mut end = vec![0; (size - offset) as usize];
             file.read_exact_at(&mut end, offset)?;
             Ok(table_of_contents(&end, offset).is_some())
@@ -146,8 +146,10 @@ impl TableFile {
         is_intact: impl FnOnce(&File) -> io::Result<bool>,
     ) -> Result<Option<CorruptionMessage>, StorageError> {
         match File::open(&self.path).and_then(|file| is_intact(&file)) {
-            Ok(is_intact) => Ok((!is_intact).then(|| mismatch(&self.path))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Some(missing(&self.path))),
+            Ok(is_intact) => Ok((!is_intact).then(|| checksum_mismatch_message(&self.path))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Ok(Some(missing_file_message(&self.path)))
+            }
             Err(source) => Err(StorageError::file("cannot read", &self.path, source)),
         }
     }
@@ -159,31 +161,31 @@ impl TableFile {
     ) -> io::Result<bool> {
         let (mut hasher, mut buffer, mut offset) = (Xxh3Default::new(), vec![0; VERIFY_CHUNK_BYTES], 0);
         loop {
-            let begun = Instant::now();
+            let started = Instant::now();
             let read = file.read_at(&mut buffer, offset)?;
             if read == 0 {
                 return Ok(hasher.digest128() == self.checksum);
             }
             hasher.update(buffer.get(..read).unwrap_or_default());
             offset += read as u64;
-            if pause(begun.elapsed()).is_break() {
+            if pause(started.elapsed()).is_break() {
                 return Ok(true);
             }
         }
     }
 }
 
-fn missing(path: &Path) -> CorruptionMessage {
+fn missing_file_message(path: &Path) -> CorruptionMessage {
     format!("{} is missing", path.display())
 }
 
-fn mismatch(path: &Path) -> CorruptionMessage {
+fn checksum_mismatch_message(path: &Path) -> CorruptionMessage {
     format!("{} does not match its checksum", path.display())
 }
 
 /// Parses the tables in a manifest; `None` if it is malformed.
 fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
-    let mut fields = FieldReader(list.get(section(table_of_contents(list, 0)?, b"tables")?)?);
+    let mut fields = FieldReader(list.get(find_section(table_of_contents(list, 0)?, b"tables")?)?);
     let mut tables = Vec::new();
     for _level in 0..fields.u8() {
         for _run in 0..fields.u8() {
@@ -207,7 +209,7 @@ fn table_of_contents(end: &[u8], offset: u64) -> Option<&[u8]> {
     (xxh3_128(contents) == checksum).then_some(contents)
 }
 
-fn section(contents: &[u8], wanted: &[u8]) -> Option<Range<usize>> {
+fn find_section(contents: &[u8], wanted: &[u8]) -> Option<Range<usize>> {
     let mut fields = FieldReader(contents.strip_prefix(b"TOC!")?);
     for _ in 0..fields.u32() {
         let mut head = FieldReader(fields.bytes(8 + 8 + 2)?);

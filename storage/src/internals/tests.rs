@@ -8,15 +8,15 @@ use fjall::{KeyspaceCreateOptions, Readable};
 
 use super::*;
 
-fn open(folder: &Path, has_worker: bool) -> Tree {
-    let db = builder(folder, has_worker).open().unwrap();
+fn open(dir: &Path, has_worker: bool) -> Tree {
+    let db = builder(dir, has_worker).open().unwrap();
     let options = || KeyspaceCreateOptions::default().max_memtable_size(1_000);
     let keyspace = db.keyspace("data", options).unwrap();
     Tree::new(db, keyspace)
 }
 
 /// Stores a run. An empty value removes the row.
-fn store(tree: &Tree, rows: &[(&str, &str)]) {
+fn store_run(tree: &Tree, rows: &[(&str, &str)]) {
     let mut run = tree.keyspace.start_ingestion().unwrap();
     for (key, value) in rows {
         match *value {
@@ -27,13 +27,13 @@ fn store(tree: &Tree, rows: &[(&str, &str)]) {
     run.finish().unwrap();
 }
 
-fn files(tree: &Tree) -> Vec<PathBuf> {
+fn table_files(tree: &Tree) -> Vec<PathBuf> {
     let mut files = crate::dir::list(&tree.keyspace.path().join("tables")).unwrap();
     files.sort();
     files
 }
 
-fn value(tree: &Tree, key: &str) -> Option<String> {
+fn read_value(tree: &Tree, key: &str) -> Option<String> {
     let value = tree.keyspace.get(key).unwrap()?;
     Some(String::from_utf8(value.to_vec()).unwrap())
 }
@@ -50,7 +50,7 @@ fn no_flush_without_worker_and_recovered_memtables_are_counted() {
     drop(tree);
     let tree = open(dir.path(), false);
     assert!(memtables_bytes(&tree.db) > 150_000);
-    assert_eq!(files(&tree), Vec::<PathBuf>::new());
+    assert_eq!(table_files(&tree), Vec::<PathBuf>::new());
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn worker_flushes_sealed_memtable() {
         assert!(Instant::now() < deadline, "the memtable is not written");
         std::thread::yield_now();
     }
-    assert_eq!(files(&tree).len(), 1);
+    assert_eq!(table_files(&tree).len(), 1);
 }
 
 #[test]
@@ -75,29 +75,29 @@ fn ingestion_flushes_and_overrides_memtable() {
     let tree = open(dir.path(), false);
     tree.keyspace.insert("a", "journal").unwrap();
     tree.keyspace.insert("b", "journal").unwrap();
-    store(&tree, &[("a", "run")]);
-    assert_eq!((tree.memtable_bytes(), files(&tree).len()), (0, 2));
+    store_run(&tree, &[("a", "run")]);
+    assert_eq!((tree.memtable_bytes(), table_files(&tree).len()), (0, 2));
     drop(tree);
     let tree = open(dir.path(), false);
-    assert_eq!(value(&tree, "a").unwrap(), "run");
-    assert_eq!(value(&tree, "b").unwrap(), "journal");
+    assert_eq!(read_value(&tree, "a").unwrap(), "run");
+    assert_eq!(read_value(&tree, "b").unwrap(), "journal");
 }
 
 #[test]
 fn ingestion_creates_run_with_higher_number_and_timestamp() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    let begun = SystemTime::now() - Duration::from_secs(1);
+    let started = SystemTime::now() - Duration::from_secs(1);
     for run in 1..=3 {
         let (table, manifest) = (tree.next_table_number(), tree.manifest_number());
-        store(&tree, &[("a", "1")]);
-        assert!(files(&tree).last().unwrap().ends_with(table.to_string()));
+        store_run(&tree, &[("a", "1")]);
+        assert!(table_files(&tree).last().unwrap().ends_with(table.to_string()));
         assert!(tree.manifest_number() > manifest);
         assert_eq!(tree.levels().runs, run);
     }
     let levels = tree.levels();
     assert!(levels.run_bytes > 0 && levels.level_bytes == [0; 6]);
-    assert!((begun..SystemTime::now()).contains(&levels.unmerged_since.unwrap()));
+    assert!((started..SystemTime::now()).contains(&levels.unmerged_since.unwrap()));
 }
 
 #[test]
@@ -105,15 +105,15 @@ fn full_merge_leaves_live_rows_in_last_level() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     let large = "x".repeat(100_000);
-    store(&tree, &[("a", &large), ("b", &large)]);
-    store(&tree, &[("a", "small"), ("b", "")]);
+    store_run(&tree, &[("a", &large), ("b", &large)]);
+    store_run(&tree, &[("a", "small"), ("b", "")]);
     tree.merge_all().unwrap();
     let levels = tree.levels();
     assert_eq!((levels.runs, levels.unmerged_since), (0, None));
     assert!((1..10_000).contains(levels.level_bytes.last().unwrap()));
-    assert_eq!(files(&tree).len(), 1);
+    assert_eq!(table_files(&tree).len(), 1);
     assert_eq!(
-        (value(&tree, "a").unwrap(), value(&tree, "b")),
+        (read_value(&tree, "a").unwrap(), read_value(&tree, "b")),
         ("small".into(), None)
     );
 }
@@ -122,32 +122,41 @@ fn full_merge_leaves_live_rows_in_last_level() {
 fn failed_merge_keeps_old_tables_and_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    store(&tree, &[("a", "1")]);
-    store(&tree, &[("a", "2")]);
+    store_run(&tree, &[("a", "1")]);
+    store_run(&tree, &[("a", "2")]);
     let obstacle = tree
         .keyspace
         .path()
         .join(format!("v{}", tree.manifest_number() + 1));
     fs::create_dir(&obstacle).unwrap();
     tree.merge_all().unwrap_err();
-    assert_eq!((tree.levels().runs, value(&tree, "a").unwrap()), (2, "2".into()));
+    assert_eq!(
+        (tree.levels().runs, read_value(&tree, "a").unwrap()),
+        (2, "2".into())
+    );
     fs::remove_dir(&obstacle).unwrap();
     tree.merge_all().unwrap();
-    assert_eq!((tree.levels().runs, value(&tree, "a").unwrap()), (0, "2".into()));
+    assert_eq!(
+        (tree.levels().runs, read_value(&tree, "a").unwrap()),
+        (0, "2".into())
+    );
 }
 
 #[test]
 fn leveled_strategy_merges_runs_at_threshold() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    store(&tree, &[("a", "1")]);
-    store(&tree, &[("a", "2")]);
+    store_run(&tree, &[("a", "1")]);
+    store_run(&tree, &[("a", "2")]);
     let manifest = tree.manifest_number();
     tree.merge_leveled(3).unwrap();
     assert_eq!(tree.manifest_number(), manifest);
-    store(&tree, &[("a", "3")]);
+    store_run(&tree, &[("a", "3")]);
     tree.merge_leveled(3).unwrap();
-    assert_eq!((tree.levels().runs, value(&tree, "a").unwrap()), (0, "3".into()));
+    assert_eq!(
+        (tree.levels().runs, read_value(&tree, "a").unwrap()),
+        (0, "3".into())
+    );
 }
 
 #[test]
@@ -155,31 +164,37 @@ fn only_entire_tables_are_dropped_and_newest_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     for keys in [["a", "b"], ["c", "d"], ["e", "f"]] {
-        store(&tree, &keys.map(|key| (key, "1")));
+        store_run(&tree, &keys.map(|key| (key, "1")));
     }
-    tree.drop_before(b"d").unwrap();
-    assert_eq!(files(&tree).len(), 2);
-    assert_eq!((value(&tree, "b"), value(&tree, "c")), (None, Some("1".into())));
-    tree.drop_before(b"z").unwrap();
-    assert_eq!((files(&tree).len(), value(&tree, "e")), (1, Some("1".into())));
+    tree.drop_tables_below_key(b"d").unwrap();
+    assert_eq!(table_files(&tree).len(), 2);
+    assert_eq!(
+        (read_value(&tree, "b"), read_value(&tree, "c")),
+        (None, Some("1".into()))
+    );
+    tree.drop_tables_below_key(b"z").unwrap();
+    assert_eq!(
+        (table_files(&tree).len(), read_value(&tree, "e")),
+        (1, Some("1".into()))
+    );
 }
 
 #[test]
 fn replaced_tables_are_kept_until_last_snapshot_is_dropped() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    store(&tree, &[("a", "1")]);
+    store_run(&tree, &[("a", "1")]);
     let snapshot = tree.snapshot();
-    store(&tree, &[("a", "2")]);
+    store_run(&tree, &[("a", "2")]);
     tree.merge_all().unwrap();
     assert_eq!(
         snapshot.get(&tree.keyspace, "a").unwrap().unwrap(),
         "1".as_bytes()
     );
-    assert!(files(&tree).len() > 1);
+    assert!(table_files(&tree).len() > 1);
     drop(snapshot);
-    tree.release_replaced().unwrap();
-    assert_eq!(files(&tree).len(), 1);
+    tree.delete_replaced_tables().unwrap();
+    assert_eq!(table_files(&tree).len(), 1);
 }
 
 #[test]
@@ -189,7 +204,7 @@ fn manifest_supports_maximum_run_count() {
         .unwrap();
     let tree = open(dir.path(), false);
     for run in 0..RUNS_LISTED_MAX {
-        store(&tree, &[("a", &run.to_string())]);
+        store_run(&tree, &[("a", &run.to_string())]);
     }
     drop(tree);
     assert_eq!(open(dir.path(), false).levels().runs, RUNS_LISTED_MAX);

@@ -30,7 +30,7 @@ pub(crate) struct Chain {
 }
 
 impl Chain {
-    pub(crate) fn after(base: LogBase) -> Chain {
+    pub(crate) fn new(base: LogBase) -> Chain {
         Chain {
             last: base,
             terms: Vec::new(),
@@ -43,7 +43,7 @@ impl Chain {
         }
     }
 
-    /// The sizes for [`raft::Recovered::sizes`].
+    /// The sizes for [`raft::RecoveredState::sizes`].
     pub(crate) fn sizes(&self) -> Vec<(Index, u64)> {
         let earlier = self
             .sizes

@@ -11,7 +11,7 @@ use crate::dir::Paths;
 
 impl Wal {
     fn read<T>(&self, read: impl FnOnce(&Keyspaces) -> T) -> T {
-        self.with(|open| Ok(read(open))).unwrap()
+        self.with_keyspaces(|open| Ok(read(open))).unwrap()
     }
 }
 
@@ -25,7 +25,7 @@ fn memtables_are_bounded_while_flushes_stall() {
     let flushes = keyspace.tree.get_flush_lock();
     let writing = std::thread::spawn({
         let wal = wal.clone();
-        move || write_and_watch(&wal, 64)
+        move || write_and_measure_memtables(&wal, 64)
     });
     while !writing.is_finished() && wal.read(|open| open.log.sealed_memtables()) <= SEALED_MEMTABLES_MAX {
         std::thread::yield_now();
@@ -45,9 +45,9 @@ fn idle_flush_frees_memtables_and_sealed_journals() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
     // The first flush after 64 MB completes a journal.
-    write_and_watch(&wal, 80);
+    write_and_measure_memtables(&wal, 80);
     while wal.read(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
-        wal.check().unwrap();
+        wal.check_not_poisoned().unwrap();
         wal.flush_when_idle().unwrap();
         std::thread::yield_now();
     }
@@ -60,15 +60,18 @@ fn log_without_worker_writes_no_table() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
     wal.reopen(false, &Faults::default()).unwrap();
-    write_and_watch(&wal, 20);
+    write_and_measure_memtables(&wal, 20);
     wal.flush_when_idle().unwrap();
     assert!(!crate::data_dir::has_tables(&wal.folder).unwrap());
     wal.reopen(true, &Faults::default()).unwrap();
-    assert_eq!(wal.walk(LogBase::default(), Index(20)).last.id.index, Index(20));
+    assert_eq!(
+        wal.read_chain(LogBase::default(), Index(20)).last.id.index,
+        Index(20)
+    );
 }
 
 /// Writes batches with one entry of 1 MiB. Returns the size of the largest memtable and the maximum number of sealed ones.
-fn write_and_watch(wal: &Wal, batches: u64) -> (u64, usize) {
+fn write_and_measure_memtables(wal: &Wal, batches: u64) -> (u64, usize) {
     let (mut seen, mut previous) = ((0, 0), Checksum(0));
     for index in 1..=batches {
         let id = log_base(index, 1, 0).id;
@@ -130,14 +133,14 @@ impl Model {
             .unwrap();
     }
 
-    fn cut(&mut self, dice: &mut StdRng) {
+    fn compact(&mut self, dice: &mut StdRng) {
         let (first, last) = (
             *self.entries.keys().next().unwrap(),
             *self.entries.keys().last().unwrap(),
         );
         let from = dice.random_range(first..=last);
         self.entries = self.entries.split_off(&from);
-        self.wal.drop_before(Index(from)).unwrap();
+        self.wal.drop_compacted_tables(Index(from)).unwrap();
     }
 
     fn check(&self, seed: u64) {
@@ -146,15 +149,15 @@ impl Model {
             assert_eq!(found.as_ref(), Some(entry), "seed {seed}, entry {index}");
         }
         let last = *self.entries.keys().last().unwrap();
-        let above = self.wal.indices_above(Index(last)).unwrap();
+        let above = self.wal.indices_after_index(Index(last)).unwrap();
         assert!(above.is_empty(), "seed {seed}: {above:?} were deleted");
     }
 }
 
-fn open(folder: &Path) -> Wal {
-    let root = folder.to_owned();
+fn open(dir: &Path) -> Wal {
+    let root = dir.to_owned();
     let lock = DataDirLock::take(&Paths { root }).unwrap();
-    Wal::open(&folder.join("wal"), &Arc::new(lock), true).unwrap()
+    Wal::open(&dir.join("wal"), &Arc::new(lock), true).unwrap()
 }
 
 /// Entries are appended, truncated at the end, and compacted at the front. Each time the log is reopened, including
@@ -173,7 +176,7 @@ fn reopened_log_keeps_all_uncompacted_entries() {
             model.append(&mut dice);
             match dice.random_range(0..20) {
                 0 => model.truncate(&mut dice),
-                1..=5 => model.cut(&mut dice),
+                1..=5 => model.compact(&mut dice),
                 6 => model.wal.flush_when_idle().unwrap(),
                 7 => {
                     drop(model.wal);

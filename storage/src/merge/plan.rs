@@ -8,15 +8,15 @@ use crate::internals::Levels;
 const MERGE_TRIGGER_RUNS: usize = 32;
 
 /// Number of runs at which fjall's strategy starts merging. It also sets the size of the first level: 64 MiB per run.
-pub(super) const LEVELED_RUNS: u8 = 12;
+pub(super) const LEVELED_TRIGGER_RUNS: u8 = 12;
 
 /// Total size of the runs that triggers a merge. Each merge also rewrites older rows, so frequent merges cost more CPU.
 const MERGE_TRIGGER_BYTES: u64 = 256 << 20;
 
 /// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds.
 /// A scan keeps one block of each run in memory, and a block is as large as its largest row.
-const TIGHT_BYTES_MIN: u64 = 64 << 20;
-const TIGHT_BYTES_MAX: u64 = 192 << 20;
+const CONSTRAINED_MERGE_BYTES_MIN: u64 = 64 << 20;
+const CONSTRAINED_MERGE_BYTES_MAX: u64 = 192 << 20;
 
 /// Space is tight unless the volume has this much more than the next merge needs.
 pub(super) const MERGE_HEADROOM_BYTES: u64 = 4 * MERGE_TRIGGER_BYTES;
@@ -25,7 +25,7 @@ pub(super) const MERGE_HEADROOM_BYTES: u64 = 4 * MERGE_TRIGGER_BYTES;
 pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum size of tables that are completely rewritten under load. New runs wait for a merge, so it must be short.
-const SMALL_BYTES_MAX: u64 = 1 << 30;
+const FULL_MERGE_UNDER_LOAD_BYTES_MAX: u64 = 1 << 30;
 
 /// Minimum size of deleted and overwritten rows that justifies a merge.
 pub(crate) const GARBAGE_BYTES_MIN: u64 = 4 << 20;
@@ -43,7 +43,7 @@ pub(super) enum MergePlan {
 }
 
 impl Levels {
-    pub(crate) fn all_bytes(&self) -> u64 {
+    pub(crate) fn total_bytes(&self) -> u64 {
         self.run_bytes + self.level_bytes.iter().sum::<u64>()
     }
 
@@ -59,15 +59,15 @@ impl Levels {
         is_tight: bool,
         now: SystemTime,
     ) -> Option<MergePlan> {
-        let (all, waited) = (self.all_bytes(), now.duration_since(self.unmerged_since?));
-        let patience = UNMERGED_AGE_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
+        let (all, waited) = (self.total_bytes(), now.duration_since(self.unmerged_since?));
+        let timeout = UNMERGED_AGE_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
         // A time far in the future comes from a wrong clock, which must not postpone the merge.
-        let is_old = waited.unwrap_or_else(|ahead| ahead.duration()) >= patience;
+        let is_old = waited.unwrap_or_else(|ahead| ahead.duration()) >= timeout;
         if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
             return Some(MergePlan::All);
         }
         let bytes_due = match is_tight {
-            true => (all - self.run_bytes).clamp(TIGHT_BYTES_MIN, TIGHT_BYTES_MAX),
+            true => (all - self.run_bytes).clamp(CONSTRAINED_MERGE_BYTES_MIN, CONSTRAINED_MERGE_BYTES_MAX),
             false => MERGE_TRIGGER_BYTES,
         };
         (self.runs >= MERGE_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.regular_plan())
@@ -80,24 +80,25 @@ impl Levels {
 
     /// The regular merge for runs that are due. The volume must reserve the space for it.
     pub(super) fn regular_plan(&self) -> MergePlan {
-        match self.all_bytes() <= SMALL_BYTES_MAX {
+        match self.total_bytes() <= FULL_MERGE_UNDER_LOAD_BYTES_MAX {
             true => MergePlan::All,
             false => MergePlan::Leveled,
         }
     }
 
     /// Maximum size that this merge writes.
-    pub(super) fn cost(&self, plan: MergePlan) -> u64 {
+    pub(super) fn merge_output_bytes_max(&self, plan: MergePlan) -> u64 {
         let first_level = self.level_bytes.iter().find(|bytes| **bytes > 0);
         match plan {
-            MergePlan::All => self.all_bytes(),
+            MergePlan::All => self.total_bytes(),
             MergePlan::Leveled => self.run_bytes + first_level.unwrap_or(&0),
         }
     }
 
     /// Whether merging is so far behind that the next run must wait. Both plans have work to do then.
-    pub(crate) fn is_overdue(&self) -> bool {
-        let is_too_large = self.run_bytes >= 2 * TIGHT_BYTES_MAX && self.runs >= usize::from(LEVELED_RUNS);
+    pub(crate) fn is_merge_overdue(&self) -> bool {
+        let is_too_large = self.run_bytes >= 2 * CONSTRAINED_MERGE_BYTES_MAX
+            && self.runs >= usize::from(LEVELED_TRIGGER_RUNS);
         is_too_large || self.runs >= MERGE_TRIGGER_RUNS + MERGE_TRIGGER_RUNS / 2
     }
 }
@@ -107,44 +108,47 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1 << 20;
-    const WRITTEN_AT: SystemTime = SystemTime::UNIX_EPOCH;
+    const TABLE_WRITE_TIME: SystemTime = SystemTime::UNIX_EPOCH;
 
     fn levels(runs: usize, run_mib: u64, last_mib: u64) -> Levels {
         Levels {
             runs,
             run_bytes: run_mib * MIB,
             level_bytes: vec![0, last_mib * MIB],
-            unmerged_since: (runs > 0).then_some(WRITTEN_AT),
+            unmerged_since: (runs > 0).then_some(TABLE_WRITE_TIME),
         }
     }
 
     #[test]
     fn merge_is_triggered_by_run_count_and_size() {
-        assert_eq!(levels(31, 250, 500).plan(None, false, WRITTEN_AT), None);
+        assert_eq!(levels(31, 250, 500).plan(None, false, TABLE_WRITE_TIME), None);
         assert_eq!(
-            levels(32, 1, 500).plan(None, false, WRITTEN_AT),
+            levels(32, 1, 500).plan(None, false, TABLE_WRITE_TIME),
             Some(MergePlan::All)
         );
-        assert_eq!(levels(4, 80, 40).plan(None, false, WRITTEN_AT), None);
+        assert_eq!(levels(4, 80, 40).plan(None, false, TABLE_WRITE_TIME), None);
         assert_eq!(
-            levels(4, 80, 40).plan(None, true, WRITTEN_AT),
+            levels(4, 80, 40).plan(None, true, TABLE_WRITE_TIME),
             Some(MergePlan::All)
         );
         assert_eq!(
-            levels(10, 260, 3_000).plan(None, false, WRITTEN_AT),
+            levels(10, 260, 3_000).plan(None, false, TABLE_WRITE_TIME),
             Some(MergePlan::Leveled)
         );
-        assert!(levels(20, 400, 500).is_overdue() && !levels(1, 900, 0).is_overdue());
+        assert!(levels(20, 400, 500).is_merge_overdue() && !levels(1, 900, 0).is_merge_overdue());
     }
 
     #[test]
     fn idle_node_merges_on_garbage_or_age() {
-        assert_eq!(levels(1, 1, 3_000).plan(Some(900 * MIB), false, WRITTEN_AT), None);
         assert_eq!(
-            levels(1, 1, 3_000).plan(Some(1_100 * MIB), false, WRITTEN_AT),
+            levels(1, 1, 3_000).plan(Some(900 * MIB), false, TABLE_WRITE_TIME),
+            None
+        );
+        assert_eq!(
+            levels(1, 1, 3_000).plan(Some(1_100 * MIB), false, TABLE_WRITE_TIME),
             Some(MergePlan::All)
         );
-        let later = WRITTEN_AT + UNMERGED_AGE_MAX;
+        let later = TABLE_WRITE_TIME + UNMERGED_AGE_MAX;
         assert_eq!(
             levels(1, 1, 500).plan(Some(0), false, later),
             Some(MergePlan::All)

@@ -6,14 +6,14 @@ use std::sync::atomic::AtomicU64;
 
 use raft::{Boot, Configuration, Index, LogBase};
 
-use super::Opening;
+use super::OpenContext;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
 use crate::finding::Finding;
-use crate::hard_state::{BaseRecord, HardStateRecord};
+use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal::{self, Database, JournalRepairs};
-use crate::log::{Chain, LogReader, Wal, WalChange, base_of};
+use crate::log::{Chain, LogReader, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
 use crate::snapshot::SnapshotFile;
@@ -27,7 +27,7 @@ pub(super) struct Log {
     pub(super) wal: Wal,
     pub(super) hard: HardStateRecord,
     /// The compaction point of the log after the planned changes.
-    pub(super) base: BaseRecord,
+    pub(super) base: CompactionRecord,
     pub(super) chain: Chain,
     /// Whether all entries are discarded and the log is reset to start after `base`.
     pub(super) restart: bool,
@@ -46,19 +46,19 @@ impl Log {
     }
 
     /// Index, term and checksum of the entry at `index`; `None` if it is neither the base nor in the log.
-    pub(super) fn point_at(&self, index: Index) -> Result<Option<LogBase>, StorageError> {
+    pub(super) fn position_at_index(&self, index: Index) -> Result<Option<LogBase>, StorageError> {
         if index == self.base.base.id.index {
             return Ok(Some(self.base.base));
         }
         if self.restart || index < self.base.base.id.index || index > self.chain.last.id.index {
             return Ok(None);
         }
-        Ok(self.wal.entry(index)?.map(|entry| base_of(&entry)))
+        Ok(self.wal.entry(index)?.map(|entry| entry_position(&entry)))
     }
 
     /// Plans to discard all entries and reset the log to start after `point`.
-    pub(super) fn restart_at(&mut self, point: LogBase, membership: Option<(Index, Configuration)>) {
-        self.base = BaseRecord {
+    pub(super) fn plan_reset(&mut self, point: LogBase, membership: Option<(Index, Configuration)>) {
+        self.base = CompactionRecord {
             base: point,
             membership,
         };
@@ -66,7 +66,7 @@ impl Log {
     }
 }
 
-impl Opening {
+impl OpenContext {
     /// Opens the log and verifies its checksum chain. A log that cannot be opened is quarantined. The start of the new
     /// one is then determined from the state tables.
     pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<Log, OpenError> {
@@ -80,7 +80,7 @@ impl Opening {
         self.scan_log()?;
         survey.prepare(&self.folder.paths, &mut self.findings)?;
         let opened = self.open_wal(&self.folder.paths.wal());
-        let found = opened.and_then(|wal| Ok(wal.records()?.map(|records| (wal, records))));
+        let found = opened.and_then(|wal| Ok(wal.read_metadata_records()?.map(|records| (wal, records))));
         let (wal, (hard, base)) = match (found, &damage) {
             (Ok(Some(found)), _) => found,
             (Ok(None), _) => {
@@ -93,7 +93,7 @@ impl Opening {
             (Err(error), _) => return Err(error.into()),
         };
         self.boot = self.boot.max(Boot(hard.boot.0 + 1));
-        let chain = self.walk(&wal, base.base, damage.as_deref())?;
+        let chain = self.read_chain(&wal, base.base, damage.as_deref())?;
         Ok(Log {
             wal,
             hard,
@@ -106,8 +106,8 @@ impl Opening {
 
     /// Reads the log and verifies its checksum chain. A read error is only treated as the end of the log if known
     /// corruption explains it.
-    fn walk(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
-        let mut chain = wal.walk(base, self.mark.synced.id.index);
+    fn read_chain(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
+        let mut chain = wal.read_chain(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
             let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;
             chain.broken = Some(damage.to_owned());
@@ -116,15 +116,19 @@ impl Opening {
     }
 
     /// Opens the database, with a worker if there is space for the tables that the worker will flush from the journals.
-    fn open_wal(&self, folder: &Path) -> Result<Wal, StorageError> {
+    fn open_wal(&self, dir: &Path) -> Result<Wal, StorageError> {
         let mut bytes = 0;
-        for (_, path) in journal::journals(folder)? {
+        for (_, path) in journal::list_journals(dir)? {
             let metadata = path
                 .metadata()
                 .map_err(|source| StorageError::file("cannot read", &path, source))?;
             bytes += platform::allocated_bytes(&metadata);
         }
-        Wal::open(folder, &self.folder.lock, self.room.check_run(bytes).is_ok())
+        Wal::open(
+            dir,
+            &self.folder.lock,
+            self.room.check_space_for_run(bytes).is_ok(),
+        )
     }
 
     fn scan_log(&mut self) -> Result<(), OpenError> {
@@ -194,8 +198,8 @@ impl Opening {
         Ok(Log {
             wal,
             hard: HardStateRecord::default(),
-            base: BaseRecord::default(),
-            chain: Chain::after(LogBase::default()),
+            base: CompactionRecord::default(),
+            chain: Chain::new(LogBase::default()),
             restart: true,
             damage: None,
         })
@@ -204,16 +208,16 @@ impl Opening {
     /// Makes a log with a corrupt table start at the applied position, if it is intact from there on. The state
     /// includes all earlier entries, so nothing is lost.
     pub(super) fn skip_corrupt_prefix(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
-        let applied = tables.applied();
-        let Some(membership) = membership::effective_at(&self.memberships, applied.id.index) else {
+        let applied = tables.applied_position();
+        let Some(membership) = membership::membership_at_index(&self.memberships, applied.id.index) else {
             return Ok(());
         };
         if log.damage.is_none() || log.chain.broken.is_none() || applied.id.index <= log.chain.last.id.index {
             return Ok(());
         }
-        let chain = self.walk(&log.wal, applied, log.damage.as_deref())?;
+        let chain = self.read_chain(&log.wal, applied, log.damage.as_deref())?;
         if chain.broken.is_none() {
-            log.base = BaseRecord {
+            log.base = CompactionRecord {
                 base: applied,
                 membership: Some((applied.id.index, membership.clone())),
             };
@@ -241,22 +245,22 @@ impl Opening {
     }
 
     /// Checks that the log contains all entries up to the recorded fsync position.
-    pub(super) fn check_mark(&mut self, log: &mut Log) -> Result<(), OpenError> {
+    pub(super) fn check_synced_position(&mut self, log: &mut Log) -> Result<(), OpenError> {
         let synced = self.mark.synced;
         if log.restart || synced.id.index < log.base.base.id.index {
             return Ok(());
         }
-        if log.point_at(synced.id.index)? == Some(synced) {
+        if log.position_at_index(synced.id.index)? == Some(synced) {
             return Ok(());
         }
         if let Some(snapshot) = self
-            .snapshot_at(synced)?
+            .snapshot_at_position(synced)?
             .filter(|_| self.mark.snapshot == synced.id)
         {
             // The node crashed after recording the reset to a snapshot, but before the log was reset.
             let configuration = snapshot.meta().configuration.clone();
             self.memberships = vec![(synced.id.index, configuration.clone())];
-            log.restart_at(synced, Some((synced.id.index, configuration)));
+            log.plan_reset(synced, Some((synced.id.index, configuration)));
             self.findings.push(Finding::LogRestarted(synced.id.index));
             return Ok(());
         }
@@ -269,9 +273,9 @@ impl Opening {
     }
 
     /// The newest snapshot, if it ends exactly at `point` and is intact.
-    fn snapshot_at(&self, point: LogBase) -> Result<Option<SnapshotFile>, StorageError> {
+    fn snapshot_at_position(&self, point: LogBase) -> Result<Option<SnapshotFile>, StorageError> {
         match self.snapshots.latest_file() {
-            Some(file) if file.point() == point && file.is_intact()? => Ok(Some(file)),
+            Some(file) if file.log_position() == point && file.is_intact()? => Ok(Some(file)),
             _ => Ok(None),
         }
     }
@@ -285,7 +289,7 @@ impl Opening {
     ) -> Result<Log, OpenError> {
         let paths = self.folder.paths.clone();
         let (mut next, end) = (log.base.base.id.index.next(), log.last().id.index.next());
-        let copy = Wal::open(&paths.new_wal(), &self.folder.lock, true)?;
+        let copy = Wal::open(&paths.new_wal_dir(), &self.folder.lock, true)?;
         let reader = LogReader::new(log.wal, Arc::new(AtomicU64::new(next.0)));
         while next < end {
             let entries = reader
@@ -317,7 +321,7 @@ impl Opening {
 /// Moves a rewritten log into place once the original has been moved away. While the original exists, the rewritten log
 /// is incomplete.
 pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
-    let copy = paths.new_wal();
+    let copy = paths.new_wal_dir();
     if !dir::exists(&copy)? {
         return Ok(());
     }

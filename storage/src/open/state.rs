@@ -2,7 +2,7 @@
 
 use raft::{Configuration, Index, LogBase};
 
-use super::Opening;
+use super::OpenContext;
 use super::log::Log;
 use crate::database::DatabaseScan;
 use crate::error::{OpenError, StorageError};
@@ -15,7 +15,7 @@ use crate::{StateLayout, dir, membership};
 /// The open tables, or a description of the corruption that makes them unusable.
 pub(super) type TablesOrCorruption = Result<Tables, String>;
 
-impl Opening {
+impl OpenContext {
     /// Opens the tables. Corruption within a table only makes them unusable if they can be rebuilt, if a repair was
     /// requested, or if they cannot be opened. Otherwise the node serves the readable rows.
     pub(super) fn open_state(
@@ -27,7 +27,9 @@ impl Opening {
         if !survey.damage.is_empty() {
             return Ok(Err(survey.damage.join("; ")));
         }
-        if self.repairs_state || (log.chain.broken.is_none() && !log.restart && self.can_rebuild(log)?) {
+        if self.repairs_state
+            || (log.chain.broken.is_none() && !log.restart && self.can_rebuild_state(log)?)
+        {
             let damage = survey.verify()?;
             if !damage.is_empty() {
                 return Ok(Err(damage.join("; ")));
@@ -39,8 +41,12 @@ impl Opening {
         }
         self.truncate_journals(&scan)?;
         survey.prepare(&self.folder.paths, &mut self.findings)?;
-        let opened = Tables::open(&self.folder.context(self.room.clone()));
-        match opened.and_then(|tables| tables.map(|it| it.installing().map(|_| it)).transpose()) {
+        let opened = Tables::open(&self.folder.tables_context(self.room.clone()));
+        match opened.and_then(|tables| {
+            tables
+                .map(|it| it.interrupted_install_position().map(|_| it))
+                .transpose()
+        }) {
             Ok(Some(tables)) => Ok(Ok(tables)),
             Ok(None) => Ok(Err("the applied index record is corrupt".to_owned())),
             Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} marker is corrupt"))),
@@ -65,7 +71,7 @@ impl Opening {
         match read(&tables.view()) {
             Ok(found) => self
                 .memberships
-                .extend(found.map(|members| (tables.applied().id.index, members))),
+                .extend(found.map(|members| (tables.applied_position().id.index, members))),
             Err(error) if error.is_os_error() => return Err(error.into()),
             // Startup detects the corruption again when it loads the state.
             Err(_damaged) => {}
@@ -88,25 +94,25 @@ impl Opening {
     }
 
     /// Whether the log begins with the first entry, or continues from a snapshot.
-    fn can_rebuild(&self, log: &Log) -> Result<bool, StorageError> {
+    fn can_rebuild_state(&self, log: &Log) -> Result<bool, StorageError> {
         Ok(log.base.base == LogBase::default() || self.snapshot_matching_log(log)?.is_some())
     }
 
     /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
     /// the leader must resend everything.
     fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
-        if !self.can_rebuild(log)? {
+        if !self.can_rebuild_state(log)? {
             let text = format!(
                 "the state tables are unusable ({reason}), and no snapshot is available to rebuild them"
             );
             self.fail_if_corrupt_only_voter(&text)?;
             self.mark_suspect(text)?;
-            log.restart_at(LogBase::default(), self.newest_membership());
+            log.plan_reset(LogBase::default(), self.newest_membership());
         }
         if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.state())? {
             self.findings.push(Finding::StateMoved { reason, moved });
         }
-        let tables = Tables::open(&self.folder.context(self.room.clone()))?;
+        let tables = Tables::open(&self.folder.tables_context(self.room.clone()))?;
         dir::sync_directory(&self.folder.paths.root)?;
         Ok(tables.ok_or(StorageError::StateRecord { what: "applied" })?)
     }
@@ -117,19 +123,21 @@ impl Opening {
         let Some(file) = self.snapshots.latest_file() else {
             return Ok(None);
         };
-        let point = file.point();
+        let point = file.log_position();
         let meets = point.id.index >= log.base.base.id.index
-            && log.point_at(point.id.index)?.is_none_or(|found| found == point);
+            && log
+                .position_at_index(point.id.index)?
+                .is_none_or(|found| found == point);
         Ok((meets && file.is_intact()?).then_some(file))
     }
 
     /// Completes an installation that was interrupted by a crash.
     fn finish_install(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
-        let Some(point) = tables.installing()? else {
+        let Some(point) = tables.interrupted_install_position()? else {
             return Ok(tables);
         };
         match self.snapshots.latest_file() {
-            Some(file) if file.point().id.index >= point.id.index && file.is_intact()? => {
+            Some(file) if file.log_position().id.index >= point.id.index && file.is_intact()? => {
                 let installed = tables.install(&file)?;
                 self.findings.push(Finding::StateInstalled(installed.id.index));
                 Ok(tables)
@@ -145,12 +153,12 @@ impl Opening {
 
     /// Checks that the applied position is in the log.
     fn reconcile_with_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
-        let applied = tables.applied();
+        let applied = tables.applied_position();
         let base = log.base.base;
         if applied.id.index < base.id.index {
             return self.catch_up_state(log, tables);
         }
-        match log.point_at(applied.id.index)? {
+        match log.position_at_index(applied.id.index)? {
             Some(found) if found == applied => Ok(tables),
             Some(_) => {
                 self.mark_suspect(format!(
@@ -158,7 +166,7 @@ impl Opening {
                     applied.id.index
                 ))?;
                 let tables = self.discard_state(log, tables, "they have diverged from the log")?;
-                if tables.applied().id.index < log.base.base.id.index {
+                if tables.applied_position().id.index < log.base.base.id.index {
                     return self.catch_up_state(log, tables);
                 }
                 Ok(tables)
@@ -189,7 +197,7 @@ impl Opening {
             }
             return Ok(tables);
         }
-        let applied = tables.applied();
+        let applied = tables.applied_position();
         self.mark_suspect(format!(
             "the log starts after entry {}, but the state tables are at entry {}, and no snapshot covers the gap",
             log.base.base.id.index, applied.id.index
@@ -206,10 +214,10 @@ impl Opening {
         let newest = self.memberships.last().map(|(_, configuration)| configuration);
         let known = match newest.filter(|_| is_lone) {
             Some(newest) => Some(newest.clone()),
-            None => membership::effective_at(&self.memberships, point.id.index).cloned(),
+            None => membership::membership_at_index(&self.memberships, point.id.index).cloned(),
         };
         let membership = known.map(|configuration| (point.id.index, configuration));
-        log.restart_at(point, membership.or_else(|| self.newest_membership()));
+        log.plan_reset(point, membership.or_else(|| self.newest_membership()));
         self.findings.push(Finding::LogRestarted(point.id.index));
     }
 

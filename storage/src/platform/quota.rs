@@ -23,14 +23,14 @@ pub(crate) struct Quotas {
 }
 
 impl Quotas {
-    pub(crate) fn of(folder: &Path) -> Quotas {
+    pub(crate) fn for_directory(dir: &Path) -> Quotas {
         Quotas {
-            device: device(folder).ok(),
+            device: block_device(dir).ok(),
         }
     }
 
     /// The part of the volume that this process may use.
-    pub(crate) fn within(&self, volume: Volume) -> Volume {
+    pub(crate) fn restrict_volume(&self, volume: Volume) -> Volume {
         let Some(device) = &self.device else { return volume };
         let owners = [
             (QuotaType::USRQUOTA, Uid::effective().as_raw()),
@@ -40,22 +40,22 @@ impl Quotas {
             // On most volumes quotas are disabled, and this call returns an error.
             let quota = quotactl_get(kind, device, id.cast_signed()).ok()?;
             let limits = [quota.blocks_soft_limit(), quota.blocks_hard_limit()];
-            Some((quota.occupied_space()?, limit_of(limits)?))
+            Some((quota.occupied_space()?, effective_limit_bytes(limits)?))
         });
         set.fold(volume, |volume, (used_bytes, limit_bytes)| {
-            limited(volume, used_bytes, limit_bytes)
+            apply_quota_limit(volume, used_bytes, limit_bytes)
         })
     }
 }
 
 /// The lower of the two limits, in bytes; `None` if there is no limit. Above the soft limit, writes fail after a grace
 /// period of some days.
-fn limit_of(limits_blocks: [Option<u64>; 2]) -> Option<u64> {
+fn effective_limit_bytes(limits_blocks: [Option<u64>; 2]) -> Option<u64> {
     let set = limits_blocks.into_iter().flatten().filter(|blocks| *blocks > 0);
     set.min().map(|blocks| blocks.saturating_mul(BLOCK_BYTES))
 }
 
-fn limited(volume: Volume, used_bytes: u64, limit_bytes: u64) -> Volume {
+fn apply_quota_limit(volume: Volume, used_bytes: u64, limit_bytes: u64) -> Volume {
     Volume {
         free_bytes: volume.free_bytes.min(limit_bytes.saturating_sub(used_bytes)),
         total_bytes: volume.total_bytes.min(limit_bytes),
@@ -63,8 +63,8 @@ fn limited(volume: Volume, used_bytes: u64, limit_bytes: u64) -> Volume {
 }
 
 /// The block device that contains a directory, looked up by its major and minor numbers.
-fn device(folder: &Path) -> io::Result<PathBuf> {
-    let number = fs::metadata(folder)?.dev();
+fn block_device(dir: &Path) -> io::Result<PathBuf> {
+    let number = fs::metadata(dir)?.dev();
     let about = format!("/sys/dev/block/{}:{}/uevent", major(number), minor(number));
     let about = fs::read_to_string(about)?;
     let name = about.lines().find_map(|line| line.strip_prefix("DEVNAME="));
@@ -90,20 +90,30 @@ mod tests {
             free_bytes: GIB,
             total_bytes: 10 * GIB,
         };
-        assert_eq!(limited(volume, 9 * GIB, 10 * GIB), small);
+        assert_eq!(apply_quota_limit(volume, 9 * GIB, 10 * GIB), small);
         let full = Volume {
             free_bytes: 0,
             ..small
         };
-        assert_eq!(limited(volume, 11 * GIB, 10 * GIB), full);
-        assert_eq!(limited(volume, GIB, 1_000 * GIB), volume);
+        assert_eq!(apply_quota_limit(volume, 11 * GIB, 10 * GIB), full);
+        assert_eq!(apply_quota_limit(volume, GIB, 1_000 * GIB), volume);
     }
 
     #[test]
     fn lower_limit_applies() {
-        assert_eq!(limit_of([None, None]), None);
-        assert_eq!(limit_of([Some(0), Some(0)]), None, "0 stands for none");
-        assert_eq!(limit_of([Some(0), Some(2_000)]), Some(2_000 * BLOCK_BYTES));
-        assert_eq!(limit_of([Some(1_000), Some(2_000)]), Some(1_000 * BLOCK_BYTES));
+        assert_eq!(effective_limit_bytes([None, None]), None);
+        assert_eq!(
+            effective_limit_bytes([Some(0), Some(0)]),
+            None,
+            "0 stands for none"
+        );
+        assert_eq!(
+            effective_limit_bytes([Some(0), Some(2_000)]),
+            Some(2_000 * BLOCK_BYTES)
+        );
+        assert_eq!(
+            effective_limit_bytes([Some(1_000), Some(2_000)]),
+            Some(1_000 * BLOCK_BYTES)
+        );
     }
 }

@@ -17,8 +17,8 @@ use crate::space::{SpaceProbe, Volume};
 ///
 /// # Errors
 /// The directory cannot be opened, or the disk fails.
-pub fn sync_directory(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+pub fn sync_directory(dir: &Path) -> io::Result<()> {
+    File::open(dir)?.sync_all()
 }
 
 /// A builder for directories that other users cannot read.
@@ -29,14 +29,14 @@ pub fn private_dir_builder() -> DirBuilder {
 }
 
 /// Options for creating files that other users cannot read.
-pub fn private_file() -> OpenOptions {
+pub fn private_file_options() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(0o600);
     options
 }
 
 /// The open file limit that caused this error, if any.
-pub fn exhausted_limit(error: &io::Error) -> Option<FileLimit> {
+pub fn exhausted_file_limit(error: &io::Error) -> Option<FileLimit> {
     match Errno::from_io_error(error)? {
         Errno::MFILE => Some(FileLimit::Process),
         Errno::NFILE => Some(FileLimit::Machine),
@@ -46,7 +46,7 @@ pub fn exhausted_limit(error: &io::Error) -> Option<FileLimit> {
 
 /// Returns whether this process currently cannot open another file.
 pub(crate) fn is_open_file_limit_reached() -> bool {
-    File::open("/dev/null").is_err_and(|error| exhausted_limit(&error).is_some())
+    File::open("/dev/null").is_err_and(|error| exhausted_file_limit(&error).is_some())
 }
 
 /// Checks that this process may read and write a file or directory.
@@ -74,7 +74,7 @@ pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
 }
 
 /// The first offset at or after `position` that is not in a hole; `None` if only a hole follows.
-pub(crate) fn next_data(file: &File, position: u64) -> Option<u64> {
+pub(crate) fn next_data_offset(file: &File, position: u64) -> Option<u64> {
     match rustix::fs::seek(file, SeekFrom::Data(position)) {
         Ok(data) => Some(data),
         Err(Errno::NXIO) => None,
@@ -94,24 +94,24 @@ pub(crate) fn evict_from_page_cache(_: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Queries the file system of `folder`, and on Linux the disk quotas of this process.
-pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
-    let folder = folder.to_owned();
+/// Queries the file system of `dir`, and on Linux the disk quotas of this process.
+pub(crate) fn space_probe(dir: &Path) -> SpaceProbe {
+    let dir = dir.to_owned();
     #[cfg(target_os = "linux")]
-    let quotas = super::quota::Quotas::of(&folder);
+    let quotas = super::quota::Quotas::for_directory(&dir);
     Arc::new(move || {
-        let stat = rustix::fs::statvfs(&folder)?;
+        let stat = rustix::fs::statvfs(&dir)?;
         let volume = Volume {
             free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
             total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
         };
         #[cfg(target_os = "linux")]
-        let volume = match is_out_of_inodes(&folder, &stat) {
+        let volume = match is_out_of_inodes(&dir, &stat) {
             true => Volume {
                 free_bytes: 0,
                 ..volume
             },
-            false => quotas.within(volume),
+            false => quotas.restrict_volume(volume),
         };
         Ok(volume)
     })
@@ -120,14 +120,14 @@ pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
 /// A volume on which no file can be created is full, however many bytes are free. Some file systems always report zero
 /// free inodes, so this is verified by creating an unnamed temporary file.
 #[cfg(target_os = "linux")]
-fn is_out_of_inodes(folder: &Path, stat: &rustix::fs::StatVfs) -> bool {
+fn is_out_of_inodes(dir: &Path, stat: &rustix::fs::StatVfs) -> bool {
     use rustix::fs::{Mode, OFlags};
     /// Exceeds the number of files that flushes and merges create between two checks.
-    const INODES_MIN: u64 = 64;
+    const FREE_INODES_MIN: u64 = 64;
     let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
     match (stat.f_files, stat.f_favail) {
         (0, _) => false,
-        (_, 0) => rustix::fs::open(folder, unnamed, Mode::RUSR).err() == Some(Errno::NOSPC),
-        (_, free) => free < INODES_MIN,
+        (_, 0) => rustix::fs::open(dir, unnamed, Mode::RUSR).err() == Some(Errno::NOSPC),
+        (_, free) => free < FREE_INODES_MIN,
     }
 }

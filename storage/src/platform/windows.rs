@@ -64,12 +64,12 @@ pub fn private_dir_builder() -> DirBuilder {
 }
 
 /// Options for creating files, which inherit their permissions.
-pub fn private_file() -> OpenOptions {
+pub fn private_file_options() -> OpenOptions {
     OpenOptions::new()
 }
 
 /// Always `None`: Windows has no such limit that an operator could raise.
-pub fn exhausted_limit(_: &io::Error) -> Option<FileLimit> {
+pub fn exhausted_file_limit(_: &io::Error) -> Option<FileLimit> {
     None
 }
 
@@ -100,7 +100,7 @@ pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
     metadata.len()
 }
 
-pub(crate) fn next_data(_: &File, position: u64) -> Option<u64> {
+pub(crate) fn next_data_offset(_: &File, position: u64) -> Option<u64> {
     Some(position)
 }
 
@@ -108,9 +108,9 @@ pub(crate) fn evict_from_page_cache(_: &File) -> io::Result<()> {
     Ok(())
 }
 
-pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
+pub(crate) fn space_probe(dir: &Path) -> SpaceProbe {
     // The name of a network share must end with a backslash.
-    let name: Vec<u16> = folder.join("").as_os_str().encode_wide().chain([0]).collect();
+    let name: Vec<u16> = dir.join("").as_os_str().encode_wide().chain([0]).collect();
     Arc::new(move || {
         let (mut free_bytes, mut total_bytes) = (0, 0);
         // SAFETY: The name is null-terminated, the two output variables outlive the call, and the last pointer may be

@@ -48,9 +48,9 @@ pub struct Inspection {
 /// # Errors
 /// The directory is empty, in use, unreadable, or belongs to a newer version.
 pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
-    let folder = DataDir::open_read_only(dir)?;
-    let paths = &folder.paths;
-    if matches!(folder.stage(), Ok(crate::InitStage::Empty)) && !dir::exists(&paths.quarantine_dir())? {
+    let directory = DataDir::open_read_only(dir)?;
+    let paths = &directory.paths;
+    if matches!(directory.stage(), Ok(crate::InitStage::Empty)) && !dir::exists(&paths.quarantine_dir())? {
         return Err(OpenError::Empty {
             folder: paths.root.clone(),
         });
@@ -60,27 +60,27 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     let log_survey = DatabaseScan::with_quick_checks(&paths.wal(), Database::Wal)?;
     let state_survey = DatabaseScan::with_quick_checks(&paths.state(), Database::State)?;
     let (damage, verified) = verify(paths, [&log_survey, &state_survey])?;
-    let memberships = membership::load(&paths.members())?.unwrap_or_default();
-    let node = folder.identity().map_or(NodeId(0), |(node, _, _)| node);
+    let memberships = membership::load(&paths.members_file())?.unwrap_or_default();
+    let node = directory.identity().map_or(NodeId(0), |(node, _, _)| node);
     Ok(Inspection {
-        format: folder.format,
-        slots: folder.slots,
+        format: directory.format,
+        slots: directory.slots,
         log,
         state,
         damage,
         is_state_unreadable: state_survey.damage.len() > state_survey.without_manifest.len(),
         verified,
         aside: super::unquarantine::quarantined_names(paths)?,
-        journal_last: last_in_journals(&paths.wal())?,
+        journal_last: last_index_in_journals(&paths.wal())?,
         quarantined_logs: super::quarantined_logs(&paths.root)?,
-        members: newest(&memberships)
+        members: newest_membership(&memberships)
             .map(|it| it.members.values().cloned().collect())
             .unwrap_or_default(),
         lone: membership::is_only_voter(&memberships, node),
     })
 }
 
-fn newest(memberships: &Memberships) -> Option<&Configuration> {
+fn newest_membership(memberships: &Memberships) -> Option<&Configuration> {
     memberships.last().map(|(_, configuration)| configuration)
 }
 
@@ -104,9 +104,9 @@ fn verify(paths: &Paths, surveys: [&DatabaseScan; 2]) -> Result<(Vec<String>, us
     Ok((damage, verified))
 }
 
-pub(super) fn last_in_journals(log: &Path) -> Result<Option<Index>, StorageError> {
+pub(super) fn last_index_in_journals(log: &Path) -> Result<Option<Index>, StorageError> {
     let mut last = None;
-    for (_, path) in journal::journals(log)? {
+    for (_, path) in journal::list_journals(log)? {
         let content = journal::read_content(&path)?;
         journal::scan_items(&content, &mut |item| {
             if let (Ok(key), false) = (<[u8; 8]>::try_from(item.key), item.removed) {

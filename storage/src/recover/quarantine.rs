@@ -14,7 +14,7 @@ use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{self, Database};
-use crate::log::{Wal, WalChange, base_of};
+use crate::log::{Wal, WalChange, entry_position};
 
 /// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
 /// which would modify it.
@@ -44,7 +44,7 @@ pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), Storage
     let text = format!("{} {}\n", last.index, last.term);
     match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
         // The journals provide nearly the same information.
-        Err(error) if error.is_full() => Ok(()),
+        Err(error) if error.is_disk_full() => Ok(()),
         written => written,
     }
 }
@@ -68,7 +68,7 @@ pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, St
             Some(last) => last,
             None => EntryId {
                 term: Term(0),
-                index: super::inspect::last_in_journals(&path)?.unwrap_or_default(),
+                index: super::inspect::last_index_in_journals(&path)?.unwrap_or_default(),
             },
         };
         if last.index > Index(0) {
@@ -100,16 +100,16 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
         path: source.to_owned(),
         reason,
     };
-    let folder = DataDir::open(dir)?;
-    let other = open_source_log(&folder, source).map_err(unusable)?;
-    let Some((_, base)) = other.records()? else {
+    let directory = DataDir::open(dir)?;
+    let other = open_source_log(&directory, source).map_err(unusable)?;
+    let Some((_, base)) = other.read_metadata_records()? else {
         return Err(unusable("its first record is missing or corrupt".to_owned()));
     };
-    let opened = folder.start(super::options(layout))?;
+    let opened = directory.start(super::options(layout))?;
     let (own, last) = (&opened.writer.state, opened.recovered.last);
     // Entries above the commit index of this node may be replaced, as a leader would replace them.
     let joint = opened.recovered.hard_state.commit.max(base.base.id.index);
-    let chain = other.walk(base.base, joint);
+    let chain = other.read_chain(base.base, joint);
     if !is_newer(chain.last.id, last) {
         return Ok(last);
     }
@@ -121,7 +121,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     }
     let own_point: Option<LogBase> = match joint == own.base.id.index {
         true => Some(own.base),
-        false => own.wal.entry(joint)?.as_ref().map(base_of),
+        false => own.wal.entry(joint)?.as_ref().map(entry_position),
     };
     let first = chain.above.first();
     if own_point
@@ -133,7 +133,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
         )));
     }
     own.wal.commit(&WalChange {
-        removed: own.wal.indices_above(chain.last.id.index)?,
+        removed: own.wal.indices_after_index(chain.last.id.index)?,
         entries: chain.above,
         ..WalChange::default()
     })?;
@@ -144,7 +144,7 @@ fn is_newer(one: EntryId, other: EntryId) -> bool {
     (one.term, one.index) > (other.term, other.index)
 }
 
-fn open_source_log(folder: &DataDir, source: &Path) -> Result<Wal, String> {
+fn open_source_log(dir: &DataDir, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
     // Opening would create an empty database.
     if !source.join("keyspaces").is_dir() {
@@ -160,5 +160,5 @@ fn open_source_log(folder: &DataDir, source: &Path) -> Result<Wal, String> {
     if scan.is_damaged() {
         return Err(scan.describe());
     }
-    Wal::open(source, &folder.lock, false).map_err(text)
+    Wal::open(source, &dir.lock, false).map_err(text)
 }

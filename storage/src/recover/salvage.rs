@@ -17,9 +17,9 @@ pub(super) fn create_snapshot(
     may_lose: &[(Table, &'static str)],
 ) -> Result<Vec<Finding>, OpenError> {
     let view = opened.tables.view();
-    let point = view.applied();
+    let point = view.applied_position();
     let memberships = &opened.recovered.configurations;
-    let configuration = membership::effective_at(memberships, point.id.index).cloned();
+    let configuration = membership::membership_at_index(memberships, point.id.index).cloned();
     let mut findings = Vec::new();
     opened
         .snapshots
@@ -27,14 +27,14 @@ pub(super) fn create_snapshot(
             for table in (1..=u8::MAX).map(Table) {
                 let mut next = Some(Vec::new());
                 while let Some(from) = next.take() {
-                    let copied = copy(&view, table, from, &mut |key, value| {
+                    let copied = copy_readable_rows(&view, table, from, &mut |key, value| {
                         put(&[&[table.0], key].concat(), value)
                     });
                     let Some(unreadable) = copied? else { break };
                     let Some((_, name)) = may_lose.iter().find(|(known, _)| *known == table) else {
                         return Err(OpenError::NoSalvage { table: table.0 });
                     };
-                    next = first_readable(&view, table, unreadable.clone())?;
+                    next = first_readable_key(&view, table, unreadable.clone())?;
                     findings.push(Finding::RowsLost {
                         table: name,
                         from: display_key(&unreadable),
@@ -48,11 +48,11 @@ pub(super) fn create_snapshot(
 }
 
 /// Copies the rows of a table, starting at a key. Returns the key at which they become unreadable, if any.
-fn copy(
+fn copy_readable_rows(
     view: &TablesView,
     table: Table,
     mut from: Vec<u8>,
-    put: &mut crate::snapshot::PutRow<'_>,
+    put: &mut crate::snapshot::RowCallback<'_>,
 ) -> Result<Option<Vec<u8>>, StorageError> {
     for row in view.scan_range(table, from.clone().as_slice()..KEY_UPPER_BOUND) {
         match row {
@@ -68,7 +68,7 @@ fn copy(
 }
 
 /// The lowest key above `bad` at which a scan can start; `None` if the corruption extends to the end of the table.
-fn first_readable(
+fn first_readable_key(
     view: &TablesView,
     table: Table,
     mut bad: Vec<u8>,

@@ -43,9 +43,9 @@ pub fn unquarantine(
     wanted: &[String],
     layout: StateLayout,
 ) -> Result<UnquarantineReport, OpenError> {
-    let folder = DataDir::open(dir)?;
-    let paths = folder.paths.clone();
-    let chosen = select_quarantined(&paths, wanted)?;
+    let directory = DataDir::open(dir)?;
+    let paths = directory.paths.clone();
+    let chosen = select_quarantined_dirs(&paths, wanted)?;
     for (source, place) in &chosen {
         let database = if *place == paths.wal() {
             Database::Wal
@@ -54,10 +54,10 @@ pub fn unquarantine(
         };
         reject_if_corrupt(source, database, !wanted.is_empty())?;
     }
-    let Slots::Read { mark, sequence, .. } = folder.slots else {
+    let Slots::Read { mark, sequence, .. } = directory.slots else {
         return Err(OpenError::MarkLost { folder: paths.root });
     };
-    MarkFile::open(&paths.mark(), mark, sequence, &folder.faults)?.write_both(Mark {
+    MarkFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(Mark {
         suspicion: Some(Boot(mark.boot.0 + 1)),
         is_old_copy: false,
         ..mark
@@ -79,8 +79,8 @@ pub fn unquarantine(
     }
     dir::sync_directory(&paths.quarantine_dir())?;
     dir::sync_directory(&paths.root)?;
-    drop(folder);
-    let memberships = membership::load(&paths.members())?.unwrap_or_default();
+    drop(directory);
+    let memberships = membership::load(&paths.members_file())?.unwrap_or_default();
     let is_lone = membership::is_only_voter(&memberships, mark.node_id);
     let mode = if is_lone {
         OpenMode::AcceptLoss
@@ -117,7 +117,7 @@ fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Resul
 }
 
 /// Selects the directories in `aside/` to restore, each with its destination.
-fn select_quarantined(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, OpenError> {
+fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, OpenError> {
     let lacks = |what: String| OpenError::NotAside {
         folder: paths.quarantine_dir(),
         what,

@@ -6,7 +6,7 @@ use bytes::{BufMut, Bytes};
 use raft::{Configuration, LogBase};
 
 use crate::codec::{FieldReader, PAYLOAD_BYTES_MAX};
-use crate::hard_state::{put_base, take_base};
+use crate::hard_state::{decode_log_base, encode_log_base};
 use crate::table::{FULL_KEY_BYTES_MAX, is_user_key};
 
 /// Target size of a block. A larger row results in a larger block.
@@ -75,7 +75,7 @@ impl<R: Read> SnapshotStream<R> {
         if fields.u32() != VERSION {
             return Err(StreamError::Damaged("unknown format version"));
         }
-        this.point = take_base(&mut fields);
+        this.point = decode_log_base(&mut fields);
         let length = fields.u32() as usize;
         if length > MEMBERSHIP_BYTES_MAX {
             return Err(StreamError::Damaged("the membership is too long"));
@@ -93,7 +93,7 @@ impl<R: Read> SnapshotStream<R> {
     }
 
     /// Log position of the snapshot.
-    pub fn point(&self) -> LogBase {
+    pub fn log_position(&self) -> LogBase {
         self.point
     }
 
@@ -116,7 +116,7 @@ impl<R: Read> SnapshotStream<R> {
     fn next_block(&mut self) -> Result<(), StreamError> {
         let length = FieldReader(&self.read(4)?).u32();
         if length == 0 {
-            return self.trailer();
+            return self.read_trailer();
         }
         if length as usize > BLOCK_BYTES_MAX {
             return Err(StreamError::Damaged("a block is too long"));
@@ -131,7 +131,7 @@ impl<R: Read> SnapshotStream<R> {
         Ok(())
     }
 
-    fn trailer(&mut self) -> Result<(), StreamError> {
+    fn read_trailer(&mut self) -> Result<(), StreamError> {
         let trailer = self.read(8 + 8 + 4)?;
         let mut fields = FieldReader(&trailer);
         let rows = fields.u64();
@@ -206,7 +206,7 @@ impl<W: Write> SnapshotWriter<W> {
         let membership = configuration.encode();
         let mut header = MAGIC.to_vec();
         header.put_u32_le(VERSION);
-        put_base(&mut header, point);
+        encode_log_base(&mut header, point);
         header.put_u32_le(membership.len() as u32);
         header.put_slice(&membership);
         let chain = crc32fast::hash(&header);
@@ -224,7 +224,7 @@ impl<W: Write> SnapshotWriter<W> {
         Ok(this)
     }
 
-    pub(crate) fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
+    pub(crate) fn write_row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         let bytes = 8 + key.len() + value.len();
         if !self.block.is_empty() && self.block.len() + bytes > BLOCK_BYTES {
             self.flush_block()?;

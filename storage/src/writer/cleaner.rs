@@ -30,7 +30,7 @@ impl Cleaner {
         let newest = Arc::clone(&first);
         let work = move || {
             loop {
-                wal.drop_before(Index(newest.load(Relaxed)))?;
+                wal.drop_compacted_tables(Index(newest.load(Relaxed)))?;
                 if woken.recv_timeout(CLEANUP_INTERVAL) == Err(RecvTimeoutError::Disconnected) {
                     return Ok(());
                 }
@@ -46,7 +46,7 @@ impl Cleaner {
         })
     }
 
-    pub(super) fn clean_before(&self, first: Index) {
+    pub(super) fn request_cleanup(&self, first: Index) {
         self.first.store(first.0, Relaxed);
         if let Some(wake) = &self.wake {
             // This fails if a wakeup is already pending, or if the thread has exited with an error.

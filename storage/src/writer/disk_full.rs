@@ -8,9 +8,9 @@ use std::path::Path;
 use std::sync::atomic::Ordering::{Relaxed, Release};
 use std::time::{Duration, Instant};
 
-use raft::Space;
+use raft::DiskSpaceLevel;
 
-use super::{Completion, Writer};
+use super::{Writer, WriterEvent};
 use crate::error::StorageError;
 use crate::log::WalChange;
 use crate::membership::{self, Memberships};
@@ -31,7 +31,7 @@ impl Writer<'_> {
     ) -> Result<(), StorageError> {
         let bytes =
             bytes + JOURNAL_ROW_OVERHEAD_BYTES * (change.entries.len() + change.removed.len() + 2) as u64;
-        if self.state.space.level() != Space::Ample {
+        if self.state.space.level() != DiskSpaceLevel::Ample {
             self.state
                 .ballast
                 .release_for_write(self.state.room.free_bytes(), bytes);
@@ -49,7 +49,7 @@ impl Writer<'_> {
     ) -> Result<(), StorageError> {
         loop {
             match membership::store(&self.state.members_path, memberships, &self.state.faults) {
-                Err(error) if error.is_full() && self.state.room.explains_failure(0) => {
+                Err(error) if error.is_disk_full() && self.state.room.is_failure_due_to_disk_full(0) => {
                     self.wait_for_disk_space(0)?
                 }
                 stored => return stored,
@@ -59,7 +59,7 @@ impl Writer<'_> {
 
     /// Reopens the log if a flush has filled the volume, and restores its worker when there is free space.
     pub(super) fn keep_log_open(&mut self) -> Result<(), StorageError> {
-        if let Err(error) = self.state.wal.check() {
+        if let Err(error) = self.state.wal.check_not_poisoned() {
             return self.reopen_after(error, 0);
         }
         if !self.state.wal.has_worker() && self.has_space_to_flush() {
@@ -69,27 +69,32 @@ impl Writer<'_> {
     }
 
     pub(super) fn has_space_to_flush(&self) -> bool {
-        let is_critical = self.state.space.level() == Space::Critical;
-        !is_critical && self.state.room.check_run(self.state.wal.pending_bytes()).is_ok()
+        let is_critical = self.state.space.level() == DiskSpaceLevel::Critical;
+        !is_critical
+            && self
+                .state
+                .room
+                .check_space_for_run(self.state.wal.pending_bytes())
+                .is_ok()
     }
 
     /// Reopens the log without a worker if a full volume explains the error. Otherwise returns the error.
     fn reopen_after(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
-        if !error.may_be_full()
+        if !error.may_be_disk_full()
             || !self
                 .state
                 .room
-                .explains_failure(bytes + self.state.wal.pending_bytes())
+                .is_failure_due_to_disk_full(bytes + self.state.wal.pending_bytes())
         {
             return Err(error);
         }
         tracing::warn!(
-            folder = %self.folder().display(),
+            folder = %self.data_dir().display(),
             "the data volume filled up during a log write; will retry when space is available"
         );
         self.report_space();
         self.state.wal.reopen(false, &self.state.faults)?;
-        self.raise_mark()
+        self.advance_synced_position()
     }
 
     fn wait_for_disk_space(&mut self, bytes: u64) -> Result<(), StorageError> {
@@ -122,18 +127,18 @@ impl Writer<'_> {
         let changed = self.state.space.measure(pending_bytes);
         let (space, metrics) = (&self.state.space, &self.state.metrics);
         metrics.free_bytes.store(space.free_bytes(), Relaxed);
-        let live = store.live();
+        let live = store.live_rows_size();
         let excess = live.map(|live| space.excess_bytes(self.state.tables.size_bytes(), live.bytes));
         metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);
         metrics
             .excess_index
             .store(live.map_or(0, |live| live.index.0), Release);
-        if space.level() == Space::Ample {
+        if space.level() == DiskSpaceLevel::Ample {
             self.state.ballast.fill();
         }
         if let Some(level) = changed {
-            log_space(self.folder(), space);
-            (self.complete)(Completion::Space(level));
+            log_space(self.data_dir(), space);
+            (self.complete)(WriterEvent::Space(level));
         }
         changed.is_some()
     }
@@ -144,19 +149,19 @@ fn log_space(folder: &Path, space: &SpaceMonitor) {
     let (folder, free_bytes, needed_bytes) =
         (folder.display(), space.free_bytes(), space.required_free_bytes());
     match space.level() {
-        Space::Ample => tracing::info!(
+        DiskSpaceLevel::Ample => tracing::info!(
             %folder,
             free_bytes,
             "the data volume has enough free space again: accepting writes"
         ),
-        Space::Low => tracing::warn!(
+        DiskSpaceLevel::Low => tracing::warn!(
             %folder,
             free_bytes,
             needed_bytes,
             "the data volume is nearly full: writes are rejected, reads and deletes still work; delete unused \
              configs, remove other files from the volume, or expand it"
         ),
-        Space::Critical => tracing::error!(
+        DiskSpaceLevel::Critical => tracing::error!(
             %folder,
             free_bytes,
             needed_bytes,

@@ -13,7 +13,7 @@ use raft::{
 };
 use storage::fault::Faults;
 use storage::{
-    ClusterId, Completion, DataDir, LogReader, OpenError, OpenedStorage, Options, Snapshots, Tables,
+    ClusterId, DataDir, LogReader, OpenError, OpenedStorage, Options, Snapshots, Tables, WriterEvent,
     WriterHandle,
 };
 
@@ -46,23 +46,23 @@ pub(crate) fn members(ids: &[u64]) -> Configuration {
 
 /// Initializes a data directory for node 1, whose first entry is the membership of `ids`.
 pub(crate) fn init_data_dir(dir: &Path, ids: &[u64]) {
-    init_data_dir_with(dir, ids, Faults::default()).expect("a folder can be formed");
+    init_data_dir_with_faults(dir, ids, Faults::default()).expect("a folder can be formed");
 }
 
-pub(crate) fn init_data_dir_with(dir: &Path, ids: &[u64], faults: Faults) -> Result<(), OpenError> {
-    let mut folder = DataDir::open_with(dir, faults)?;
-    if folder.stage()? == storage::InitStage::Empty {
-        folder.begin(NODE, INCARNATION, Some(CLUSTER))?;
+pub(crate) fn init_data_dir_with_faults(dir: &Path, ids: &[u64], faults: Faults) -> Result<(), OpenError> {
+    let mut directory = DataDir::open_with_faults(dir, faults)?;
+    if directory.stage()? == storage::InitStage::Empty {
+        directory.begin_init(NODE, INCARNATION, Some(CLUSTER))?;
     }
-    folder.finish(CLUSTER, Some(&members(ids)))
+    directory.finish_init(CLUSTER, Some(&members(ids)))
 }
 
 pub(crate) fn open(dir: &Path) -> Result<OpenedStorage, OpenError> {
-    open_with(dir, Faults::default())
+    open_with_faults(dir, Faults::default())
 }
 
-pub(crate) fn open_with(dir: &Path, faults: Faults) -> Result<OpenedStorage, OpenError> {
-    DataDir::open_with(dir, faults)?.start(options())
+pub(crate) fn open_with_faults(dir: &Path, faults: Faults) -> Result<OpenedStorage, OpenError> {
+    DataDir::open_with_faults(dir, faults)?.start(options())
 }
 
 /// Options that report plenty of free space, regardless of the machine's disk.
@@ -80,11 +80,11 @@ pub(crate) fn options() -> Options {
 /// The storage of a running node, and the end of its log.
 pub(crate) struct Node {
     pub(crate) handle: Option<WriterHandle>,
-    pub(crate) completions: Receiver<Completion>,
+    pub(crate) completions: Receiver<WriterEvent>,
     pub(crate) reader: LogReader,
     pub(crate) tables: Tables,
     pub(crate) snapshots: Snapshots,
-    pub(crate) recovered: raft::Recovered,
+    pub(crate) recovered: raft::RecoveredState,
     pub(crate) identity: raft::Identity,
     pub(crate) findings: Vec<storage::Finding>,
     pub(crate) last: LogBase,
@@ -104,8 +104,8 @@ impl Node {
         let is_ample = Arc::new(AtomicBool::new(true));
         let reported = Arc::clone(&is_ample);
         let handle = opened.writer.start(move |completion| {
-            if let Completion::Space(space) = completion {
-                reported.store(space == raft::Space::Ample, Ordering::SeqCst);
+            if let WriterEvent::Space(space) = completion {
+                reported.store(space == raft::DiskSpaceLevel::Ample, Ordering::SeqCst);
             }
             let _ = completed.send(completion);
         });
@@ -134,8 +134,8 @@ impl Node {
         Node::start(open(dir).unwrap_or_else(|error| panic!("does not open: {error}")))
     }
 
-    pub(crate) fn open_with(dir: &Path, faults: Faults) -> Node {
-        Node::start(open_with(dir, faults).unwrap_or_else(|error| panic!("does not open: {error}")))
+    pub(crate) fn open_with_faults(dir: &Path, faults: Faults) -> Node {
+        Node::start(open_with_faults(dir, faults).unwrap_or_else(|error| panic!("does not open: {error}")))
     }
 
     /// The next entries after the end of the log.
@@ -177,15 +177,17 @@ impl Node {
     pub(crate) fn wait(&self, token: Token) -> Result<(), String> {
         loop {
             match self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer") {
-                Completion::Persisted { token: done, .. } if done >= token => return Ok(()),
-                Completion::Failed(error) => return Err(error.to_string()),
-                Completion::Persisted { .. } | Completion::SnapshotRefused { .. } | Completion::Space(_) => {}
+                WriterEvent::Persisted { token: done, .. } if done >= token => return Ok(()),
+                WriterEvent::Failed(error) => return Err(error.to_string()),
+                WriterEvent::Persisted { .. }
+                | WriterEvent::SnapshotRefused { .. }
+                | WriterEvent::Space(_) => {}
             }
         }
     }
 
     /// Waits for a completion for which `wanted` returns `Some`.
-    pub(crate) fn completed<T>(&self, wanted: impl Fn(Completion) -> Option<T>) -> T {
+    pub(crate) fn wait_for_completion<T>(&self, wanted: impl Fn(WriterEvent) -> Option<T>) -> T {
         loop {
             let completion = self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer");
             if let Some(found) = wanted(completion) {
@@ -216,13 +218,13 @@ impl Node {
     }
 
     /// Prepares a truncation: the next entry will have the index `from`.
-    pub(crate) fn truncation(&mut self, from: u64) -> Index {
-        self.last = self.point(from - 1);
+    pub(crate) fn prepare_truncation(&mut self, from: u64) -> Index {
+        self.last = self.log_position(from - 1);
         Index(from)
     }
 
     /// The ID and checksum of the entry at `index`.
-    pub(crate) fn point(&self, index: u64) -> LogBase {
+    pub(crate) fn log_position(&self, index: u64) -> LogBase {
         if Index(index) == self.recovered.base.id.index {
             return self.recovered.base;
         }
@@ -249,19 +251,19 @@ impl Node {
     }
 
     /// Applies everything up to `index`: a row per entry in table 1.
-    pub(crate) fn apply_to(&self, index: u64) {
-        let (batch, point) = self.applying(index);
+    pub(crate) fn apply_through_index(&self, index: u64) {
+        let (batch, point) = self.build_apply_batch(index);
         batch.commit(point).expect("applied");
     }
 
-    /// Like `apply_to`, but writes through fjall's journal, like the versions without a write buffer.
-    pub(crate) fn apply_journaled_to(&self, index: u64) {
-        let (batch, point) = self.applying(index);
+    /// Like `apply_through_index`, but writes through fjall's journal, like the versions without a write buffer.
+    pub(crate) fn apply_journaled_through_index(&self, index: u64) {
+        let (batch, point) = self.build_apply_batch(index);
         batch.commit_journaled(point).expect("applied");
     }
 
-    fn applying(&self, index: u64) -> (storage::TablesBatch, LogBase) {
-        let from = self.tables.applied().id.index.next();
+    fn build_apply_batch(&self, index: u64) -> (storage::TablesBatch, LogBase) {
+        let from = self.tables.applied_position().id.index.next();
         let entries = self
             .reader
             .entries(from..Index(index + 1), usize::MAX)
@@ -290,7 +292,7 @@ impl Node {
     }
 
     pub(crate) fn payloads(&self) -> Vec<Vec<u8>> {
-        let first = self.reader.first();
+        let first = self.reader.first_index();
         let end = Index(self.recovered.last.index.0.max(self.last.id.index.0) + 1);
         if first >= end {
             return Vec::new();
@@ -332,7 +334,7 @@ pub(crate) fn read_sparse(path: &Path) -> std::io::Result<(Vec<u8>, u64)> {
 }
 
 /// The content without its trailing zeros.
-pub(crate) fn content(path: &Path) -> Vec<u8> {
+pub(crate) fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
     let (mut bytes, _) = read_sparse(path).expect("readable");
     let end = bytes
         .iter()
@@ -373,13 +375,13 @@ pub(crate) fn newest_journal(database: &Path) -> std::path::PathBuf {
 }
 
 /// Bytes allocated to a directory on its volume. Tolerates files being created and deleted concurrently.
-pub(crate) fn allocated(folder: &Path) -> u64 {
+pub(crate) fn allocated_bytes(dir: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt;
     let mut bytes = 0;
-    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
         let Ok(metadata) = entry.metadata() else { continue };
         bytes += if metadata.is_dir() {
-            allocated(&entry.path())
+            allocated_bytes(&entry.path())
         } else {
             metadata.blocks() * 512
         };

@@ -5,64 +5,64 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::run::{refused, run, started};
+use super::run::{run, run_expecting_failure, start_node_in_temp_dir};
 use support::process::Node;
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
-fn put_prompt(folder: &Path, text: &str, more: &[&str]) -> String {
-    fs::write(folder.join("prompt"), text).expect("a file");
-    run(folder, &[&["prompt", "put", "greeting", "prompt"], more].concat())
+fn put_prompt(dir: &Path, text: &str, more: &[&str]) -> String {
+    fs::write(dir.join("prompt"), text).expect("a file");
+    run(dir, &[&["prompt", "put", "greeting", "prompt"], more].concat())
 }
 
-fn push_skill(folder: &Path, text: &str, more: &[&str]) -> String {
-    fs::create_dir_all(folder.join("tidy")).expect("a folder");
+fn push_skill(dir: &Path, text: &str, more: &[&str]) -> String {
+    fs::create_dir_all(dir.join("tidy")).expect("a folder");
     let main = format!("---\nname: tidy\ndescription: Tidies\n---\n{text}\n");
-    fs::write(folder.join("tidy/SKILL.md"), main).expect("a file");
-    run(folder, &[&["skill", "push", "tidy"], more].concat())
+    fs::write(dir.join("tidy/SKILL.md"), main).expect("a file");
+    run(dir, &[&["skill", "push", "tidy"], more].concat())
 }
 
-fn json_of(folder: &Path, arguments: &[&str]) -> Value {
-    serde_json::from_str(&run(folder, arguments)).expect("JSON")
+fn run_json(dir: &Path, arguments: &[&str]) -> Value {
+    serde_json::from_str(&run(dir, arguments)).expect("JSON")
 }
 
-fn ask(node: &Node, verb: &str, target: &str) -> Value {
-    let answer = node.ask(verb, &format!("/nacos/v3/admin/ai{target}"));
+fn send_request(node: &Node, verb: &str, target: &str) -> Value {
+    let answer = node.send_request(verb, &format!("/nacos/v3/admin/ai{target}"));
     let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
     assert_eq!(body["code"], 0, "{target}: {body}");
     body["data"].take()
 }
 
 /// Creates a prompt with a label and an offline version, and a public skill with two versions, in the namespace `test`.
-fn fill(folder: &Path, node: &Node) {
-    run(folder, &["namespace", "add", "test"]);
+fn create_sample_resources(dir: &Path, node: &Node) {
+    run(dir, &["namespace", "add", "test"]);
     for text in ["one", "two", "three"] {
-        put_prompt(folder, text, &["-n", "test"]);
+        put_prompt(dir, text, &["-n", "test"]);
     }
     let prompt = "namespaceId=test&promptKey=greeting";
-    ask(node, "POST", &format!("/prompt/offline?{prompt}&version=0.0.3"));
-    ask(
+    send_request(node, "POST", &format!("/prompt/offline?{prompt}&version=0.0.3"));
+    send_request(
         node,
         "PUT",
         &format!("/prompt/labels?{prompt}&labels=%7B%22stable%22:%220.0.1%22%7D"),
     );
-    ask(
+    send_request(
         node,
         "POST",
         &format!("/prompt/draft?{prompt}&template=four&bizTags=a,b&description=Greets"),
     );
     for text in ["Sort.", "Sort again."] {
-        push_skill(folder, text, &["-n", "test", "--public"]);
+        push_skill(dir, text, &["-n", "test", "--public"]);
     }
 }
 
-/// Returns the state created by [`fill`] that must be preserved when prompts and skills are copied.
+/// Returns the state created by [`create_sample_resources`] that must be preserved when prompts and skills are copied.
 fn preserved_state(node: &Node) -> Value {
-    let prompt = ask(
+    let prompt = send_request(
         node,
         "GET",
         "/prompt/governance?namespaceId=test&promptKey=greeting",
     );
-    let skill = ask(node, "GET", "/skills?namespaceId=test&skillName=tidy");
+    let skill = send_request(node, "GET", "/skills?namespaceId=test&skillName=tidy");
     let versions = |all: &Value| -> Vec<Value> {
         let all = all.as_array().expect("versions").iter();
         all.map(|it| json!([it["version"], it["status"], it["md5"]]))
@@ -82,46 +82,48 @@ fn preserved_state(node: &Node) -> Value {
 
 #[test]
 fn equal_content_adds_no_version_and_old_versions_are_deletable() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     for text in ["one", "two", "three"] {
-        assert!(put_prompt(folder, text, &[]).starts_with("published"));
-        assert!(put_prompt(folder, text, &[]).contains("this content already exists"));
-        assert!(push_skill(folder, text, &[]).starts_with("published"));
-        assert!(push_skill(folder, text, &[]).contains("this content already exists"));
+        assert!(put_prompt(dir, text, &[]).starts_with("published"));
+        assert!(put_prompt(dir, text, &[]).contains("this content already exists"));
+        assert!(push_skill(dir, text, &[]).starts_with("published"));
+        assert!(push_skill(dir, text, &[]).contains("this content already exists"));
     }
-    ask(&node, "POST", "/skills/offline?skillName=tidy&version=0.0.3");
-    assert!(push_skill(folder, "three", &[]).contains("remains offline"));
-    assert!(put_prompt(folder, "four", &["--dry-run"]).starts_with("would publish version 0.0.4"));
-    assert!(run(folder, &["prompt", "rm", "greeting", "--dry-run"]).starts_with("would delete"));
-    assert_eq!(run(folder, &["prompt", "get", "greeting"]), "three");
+    send_request(&node, "POST", "/skills/offline?skillName=tidy&version=0.0.3");
+    assert!(push_skill(dir, "three", &[]).contains("remains offline"));
+    assert!(put_prompt(dir, "four", &["--dry-run"]).starts_with("would publish version 0.0.4"));
+    assert!(run(dir, &["prompt", "rm", "greeting", "--dry-run"]).starts_with("would delete"));
+    assert_eq!(run(dir, &["prompt", "get", "greeting"]), "three");
 
-    run(folder, &["prompt", "rm", "greeting", "--release", "0.0.3"]);
-    assert_eq!(run(folder, &["prompt", "get", "greeting"]), "two");
-    assert!(refused(folder, &["prompt", "rm", "greeting", "--release", "0.0.3"]).contains("not found"));
+    run(dir, &["prompt", "rm", "greeting", "--release", "0.0.3"]);
+    assert_eq!(run(dir, &["prompt", "get", "greeting"]), "two");
+    assert!(
+        run_expecting_failure(dir, &["prompt", "rm", "greeting", "--release", "0.0.3"]).contains("not found")
+    );
     // The newest version is offline, so the one before it is the latest.
-    assert!(run(folder, &["skill", "rm", "tidy", "--keep", "1"]).starts_with("deleted 1 old"));
-    run(folder, &["skill", "get", "tidy", "got"]);
+    assert!(run(dir, &["skill", "rm", "tidy", "--keep", "1"]).starts_with("deleted 1 old"));
+    run(dir, &["skill", "get", "tidy", "got"]);
     node.stop();
 }
 
 #[test]
 fn import_and_export_include_prompts_and_skills() {
-    let (folder, node) = started();
-    let folder = folder.path();
-    fill(folder, &node);
-    let [(importing, imported), (_exported, exported)] = [started(), started()];
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    create_sample_resources(dir, &node);
+    let [(importing, imported), (_exported, exported)] = [start_node_in_temp_dir(), start_node_in_temp_dir()];
     let (source, target) = (
-        format!("http://{}", node.http()),
-        format!("http://{}", exported.http()),
+        format!("http://{}", node.http_address()),
+        format!("http://{}", exported.http_address()),
     );
-    for (folder, command, copy) in [
+    for (dir, command, copy) in [
         (importing.path(), ["import", "nacos", &source], &imported),
-        (folder, ["export", "nacos", &target], &exported),
+        (dir, ["export", "nacos", &target], &exported),
     ] {
         let copy_with = |more: &[&str]| {
-            json_of(
-                folder,
+            run_json(
+                dir,
                 &[&command[..], &["--json", "--without-users"], more].concat(),
             )
         };
@@ -129,7 +131,7 @@ fn import_and_export_include_prompts_and_skills() {
         assert_eq!(copy_with(&[])["counts"]["created"], 7, "{command:?}");
         assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["equal"], 7, "{command:?}");
-        ask(
+        send_request(
             copy,
             "POST",
             "/prompt/offline?namespaceId=test&promptKey=greeting&version=0.0.2",
@@ -142,13 +144,16 @@ fn import_and_export_include_prompts_and_skills() {
         );
         assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
     }
-    let said = run(folder, &["export", "r-nacos", "all.data"]);
+    let output = run(dir, &["export", "r-nacos", "all.data"]);
     assert!(
-        said.contains("- prompt test/greeting") && said.contains("- skill test/tidy"),
-        "{said}"
+        output.contains("- prompt test/greeting") && output.contains("- skill test/tidy"),
+        "{output}"
     );
-    let said = run(folder, &["export", "zip", "all.zip", "-n", "test"]);
-    assert!(said.contains("prompts") && said.contains("skills"), "{said}");
+    let output = run(dir, &["export", "zip", "all.zip", "-n", "test"]);
+    assert!(
+        output.contains("prompts") && output.contains("skills"),
+        "{output}"
+    );
     for node in [node, imported, exported] {
         node.stop();
     }
@@ -156,15 +161,15 @@ fn import_and_export_include_prompts_and_skills() {
 
 #[test]
 fn second_site_gets_published_versions() {
-    let folder = tempfile::TempDir::new().expect("a folder");
-    let (node, _) = super::with_grpc(folder.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
-    run(folder.path(), &["health", "--wait", "30"]);
-    run(folder.path(), &["namespace", "add", "test"]);
+    let dir = tempfile::TempDir::new().expect("a folder");
+    let (node, _) = super::start_node_with_grpc(dir.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    run(dir.path(), &["health", "--wait", "30"]);
+    run(dir.path(), &["namespace", "add", "test"]);
     for text in ["one", "two"] {
-        put_prompt(folder.path(), text, &["-n", "test"]);
-        push_skill(folder.path(), text, &["-n", "test"]);
+        put_prompt(dir.path(), text, &["-n", "test"]);
+        push_skill(dir.path(), text, &["-n", "test"]);
     }
-    let (second, site) = started();
+    let (second, site) = start_node_in_temp_dir();
     let second = second.path();
     run(second, &["namespace", "add", "test"]);
     fs::write(second.join("own"), "mine").expect("a file");
@@ -175,7 +180,7 @@ fn second_site_gets_published_versions() {
         &[
             "follow",
             "rnacos",
-            &format!("http://{}", node.http()),
+            &format!("http://{}", node.http_address()),
             "--remote-user",
             "nacos",
             "--remote-password",
@@ -184,7 +189,7 @@ fn second_site_gets_published_versions() {
             "test",
         ],
     );
-    until_blocking("the status names what is only here", || {
+    wait_until_blocking("the status names what is only here", || {
         run(second, &["follow", "status"]).contains("prompt test/own: exists only in this cluster")
     });
     assert_eq!(run(second, &["prompt", "get", "greeting", "-n", "test"]), "two");
@@ -198,58 +203,58 @@ fn second_site_gets_published_versions() {
 
 #[test]
 fn promote_publishes_latest_versions_once() {
-    let (folder, node) = started();
-    let folder = folder.path();
-    fill(folder, &node);
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    create_sample_resources(dir, &node);
     let promote = ["config", "promote", "test", "prod", "--yes"];
-    let planned = run(folder, &[&promote[..], &["--dry-run"]].concat());
+    let planned = run(dir, &[&promote[..], &["--dry-run"]].concat());
     assert!(
         planned.contains("+ prompt greeting 0.0.2") && planned.contains("+ skill tidy 0.0.2"),
         "{planned}"
     );
-    refused(folder, &["prompt", "get", "greeting", "-n", "prod"]);
-    run(folder, &promote);
-    assert_eq!(run(folder, &["prompt", "get", "greeting", "-n", "prod"]), "two");
-    assert!(run(folder, &["namespace", "ls"]).contains("prod"));
-    assert!(!run(folder, &promote).contains("greeting"));
+    run_expecting_failure(dir, &["prompt", "get", "greeting", "-n", "prod"]);
+    run(dir, &promote);
+    assert_eq!(run(dir, &["prompt", "get", "greeting", "-n", "prod"]), "two");
+    assert!(run(dir, &["namespace", "ls"]).contains("prod"));
+    assert!(!run(dir, &promote).contains("greeting"));
     // The target is ahead, so the version gets the target's next number.
-    push_skill(folder, "A hotfix.", &["-n", "prod"]);
-    assert!(run(folder, &promote).contains("~ skill tidy"));
-    assert!(run(folder, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
-    assert!(!run(folder, &promote).contains("tidy"));
+    push_skill(dir, "A hotfix.", &["-n", "prod"]);
+    assert!(run(dir, &promote).contains("~ skill tidy"));
+    assert!(run(dir, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
+    assert!(!run(dir, &promote).contains("tidy"));
 
     let server = "serverSpecification=%7B%22name%22:%22pay%22,%22version%22:%221%22%7D";
-    ask(&node, "POST", &format!("/mcp/version?namespaceId=test&{server}"));
-    run(folder, &promote);
-    ask(
+    send_request(&node, "POST", &format!("/mcp/version?namespaceId=test&{server}"));
+    run(dir, &promote);
+    send_request(
         &node,
         "PUT",
         "/mcp/status?namespaceId=prod&mcpName=pay&enabled=false",
     );
-    run(folder, &promote);
+    run(dir, &promote);
     assert_eq!(
-        ask(&node, "GET", "/mcp?namespaceId=prod&mcpName=pay")["enabled"],
+        send_request(&node, "GET", "/mcp?namespaceId=prod&mcpName=pay")["enabled"],
         false
     );
 
     // An approval rule rejects the skill, so the config is not promoted either.
-    push_skill(folder, "Sort a fourth time.", &["-n", "test"]);
-    run(folder, &["config", "put", "b.txt", "prompt", "-n", "test"]);
+    push_skill(dir, "Sort a fourth time.", &["-n", "test"]);
+    run(dir, &["config", "put", "b.txt", "prompt", "-n", "test"]);
     run(
-        folder,
+        dir,
         &["namespace", "approvals", "prod", "1", "--of-group", "skill"],
     );
-    assert!(refused(folder, &promote).contains("nothing was changed"));
-    refused(folder, &["config", "get", "b.txt", "-n", "prod"]);
+    assert!(run_expecting_failure(dir, &promote).contains("nothing was changed"));
+    run_expecting_failure(dir, &["config", "get", "b.txt", "-n", "prod"]);
     node.stop();
 }
 
 #[test]
 fn copied_mcp_server_refers_to_services_of_target_namespace() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     for namespace in ["test", "promoted", "zipped", "put", "pushed"] {
-        run(folder, &["namespace", "add", namespace]);
+        run(dir, &["namespace", "add", namespace]);
     }
     let endpoints = [
         (
@@ -264,22 +269,18 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
     for (name, endpoint) in endpoints {
         let server = json!({"name": name, "protocol": "mcp-sse", "version": "1.0.0"});
         let file = json!({"serverSpecification": server, "endpointSpecification": endpoint});
-        fs::write(folder.join("server"), file.to_string()).expect("a file");
-        run(folder, &["mcp", "put", "server", "-n", "test"]);
-        fs::write(
-            folder.join("server"),
-            run(folder, &["mcp", "get", name, "-n", "test"]),
-        )
-        .expect("a file");
-        run(folder, &["mcp", "put", "server", "-n", "put"]);
+        fs::write(dir.join("server"), file.to_string()).expect("a file");
+        run(dir, &["mcp", "put", "server", "-n", "test"]);
+        fs::write(dir.join("server"), run(dir, &["mcp", "get", name, "-n", "test"])).expect("a file");
+        run(dir, &["mcp", "put", "server", "-n", "put"]);
     }
-    run(folder, &["config", "promote", "test", "promoted", "--yes"]);
-    run(folder, &["export", "zip", "all.zip", "-n", "test"]);
-    run(folder, &["import", "zip", "all.zip", "-n", "zipped"]);
-    run(folder, &["config", "pull", "tree", "-n", "test"]);
-    run(folder, &["config", "push", "tree", "-n", "pushed", "--yes"]);
+    run(dir, &["config", "promote", "test", "promoted", "--yes"]);
+    run(dir, &["export", "zip", "all.zip", "-n", "test"]);
+    run(dir, &["import", "zip", "all.zip", "-n", "zipped"]);
+    run(dir, &["config", "pull", "tree", "-n", "test"]);
+    run(dir, &["config", "push", "tree", "-n", "pushed", "--yes"]);
     for namespace in ["promoted", "zipped", "put", "pushed"] {
-        let get = |name| json_of(folder, &["mcp", "get", name, "-n", namespace]);
+        let get = |name| run_json(dir, &["mcp", "get", name, "-n", namespace]);
         let stock = get("stock");
         assert_eq!(
             stock["remoteServerConfig"]["serviceRef"]["namespaceId"],
@@ -287,15 +288,15 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
         );
         // Gateways read the config.
         let data_id = format!("{}-1.0.0-mcp-server.json", stock["id"].as_str().expect("an id"));
-        let stored = json_of(
-            folder,
+        let stored = run_json(
+            dir,
             &["config", "get", &data_id, "-g", "mcp-server", "-n", namespace],
         );
         assert_eq!(
             stored["remoteServerConfig"], stock["remoteServerConfig"],
             "{namespace}"
         );
-        until_blocking("the copy has its direct address", || {
+        wait_until_blocking("the copy has its direct address", || {
             get("maps")["backendEndpoints"][0]["address"] == "10.0.0.1"
         });
     }

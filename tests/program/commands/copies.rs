@@ -5,24 +5,24 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::run::{run, started};
+use super::run::{run, start_node_in_temp_dir};
 use support::process::Node;
 
 /// A client-encrypted config with a value for each attribute.
-const ENCRYPTED: &str = "dataId=cipher-aes-db&group=g&type=yaml&appName=shop&config_tags=a,b&desc=it%27s:+about&use=u&effect=e&\
+const ENCRYPTED_CONFIG_PARAMS: &str = "dataId=cipher-aes-db&group=g&type=yaml&appName=shop&config_tags=a,b&desc=it%27s:+about&use=u&effect=e&\
                          schema=%7B%7D";
 
 fn publish(node: &Node, namespace: &str, content: &str, key: &str) {
     let target = format!(
-        "/nacos/v1/cs/configs?{ENCRYPTED}&tenant={namespace}&content={content}&encryptedDataKey={key}"
+        "/nacos/v1/cs/configs?{ENCRYPTED_CONFIG_PARAMS}&tenant={namespace}&content={content}&encryptedDataKey={key}"
     );
-    assert_eq!(node.ask("POST", &target).body, "true");
+    assert_eq!(node.send_request("POST", &target).body, "true");
 }
 
 /// Returns the config with all attributes that the CLI shows.
-fn config_with_attributes(folder: &Path, namespace: &str) -> Value {
-    let told = run(
-        folder,
+fn config_with_attributes(dir: &Path, namespace: &str) -> Value {
+    let reported = run(
+        dir,
         &[
             "config",
             "get",
@@ -34,18 +34,18 @@ fn config_with_attributes(folder: &Path, namespace: &str) -> Value {
             "--json",
         ],
     );
-    serde_json::from_str(&told).expect("JSON")
+    serde_json::from_str(&reported).expect("JSON")
 }
 
 #[test]
-fn every_copy_preserves_attributes() {
-    let (folder, node) = started();
-    let folder = folder.path();
+fn every_copy_command_preserves_attributes() {
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     for namespace in ["from", "to", "other"] {
-        run(folder, &["namespace", "add", namespace]);
+        run(dir, &["namespace", "add", namespace]);
     }
     publish(&node, "from", "AAAA", "KEY1");
-    let original = config_with_attributes(folder, "from");
+    let original = config_with_attributes(dir, "from");
     let fields = original.as_object().expect("an object");
     assert!(
         fields
@@ -54,25 +54,22 @@ fn every_copy_preserves_attributes() {
         "{original}"
     );
 
-    run(folder, &["config", "promote", "from", "to", "--yes"]);
-    assert_eq!(config_with_attributes(folder, "to"), original, "promote");
+    run(dir, &["config", "promote", "from", "to", "--yes"]);
+    assert_eq!(config_with_attributes(dir, "to"), original, "promote");
 
-    run(folder, &["config", "pull", "tree", "-n", "from"]);
-    run(folder, &["config", "push", "tree", "-n", "other", "--yes"]);
-    assert_eq!(config_with_attributes(folder, "other"), original, "pull and push");
+    run(dir, &["config", "pull", "tree", "-n", "from"]);
+    run(dir, &["config", "push", "tree", "-n", "other", "--yes"]);
+    assert_eq!(config_with_attributes(dir, "other"), original, "pull and push");
 
-    run(folder, &["backup", "saved"]);
-    run(
-        folder,
-        &["config", "rm", "cipher-aes-db", "-g", "g", "-n", "from"],
-    );
-    run(folder, &["restore", "saved", "--configs-of", "from", "--yes"]);
-    assert_eq!(config_with_attributes(folder, "from"), original, "restore");
+    run(dir, &["backup", "saved"]);
+    run(dir, &["config", "rm", "cipher-aes-db", "-g", "g", "-n", "from"]);
+    run(dir, &["restore", "saved", "--configs-of", "from", "--yes"]);
+    assert_eq!(config_with_attributes(dir, "from"), original, "restore");
 
     // The encrypted data key changes with the content, and is restored with it.
     publish(&node, "from", "BBBB", "KEY2");
     let history = run(
-        folder,
+        dir,
         &["config", "history", "cipher-aes-db", "-g", "g", "-n", "from"],
     );
     let first = history
@@ -81,7 +78,7 @@ fn every_copy_preserves_attributes() {
         .expect("a version");
     let first = first.split(' ').next().expect("a number");
     run(
-        folder,
+        dir,
         &[
             "config",
             "rollback",
@@ -93,27 +90,27 @@ fn every_copy_preserves_attributes() {
             "from",
         ],
     );
-    assert_eq!(config_with_attributes(folder, "from"), original, "rollback");
+    assert_eq!(config_with_attributes(dir, "from"), original, "rollback");
     node.stop();
 }
 
 #[test]
 fn attributes_come_from_metadata_file_or_stay_unchanged() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     for namespace in ["from", "new"] {
-        run(folder, &["namespace", "add", namespace]);
+        run(dir, &["namespace", "add", namespace]);
     }
     publish(&node, "from", "AAAA", "KEY1");
-    fs::write(folder.join("text"), "a: 1\n").expect("a file");
-    run(folder, &["config", "put", "plain.yaml", "text", "-n", "from"]);
-    let push = |namespace: &str| run(folder, &["config", "push", "tree", "-n", namespace, "--yes"]);
-    run(folder, &["config", "pull", "tree", "-n", "from"]);
-    let list = folder.join("tree/.metadata.yml");
+    fs::write(dir.join("text"), "a: 1\n").expect("a file");
+    run(dir, &["config", "put", "plain.yaml", "text", "-n", "from"]);
+    let push = |namespace: &str| run(dir, &["config", "push", "tree", "-n", namespace, "--yes"]);
+    run(dir, &["config", "pull", "tree", "-n", "from"]);
+    let list = dir.join("tree/.metadata.yml");
     let text = fs::read_to_string(&list).expect("a list");
     assert!(!text.contains("plain.yaml"), "it has only a text: {text}");
     assert!(
-        run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged")
+        run(dir, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 unchanged")
     );
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
 
@@ -121,15 +118,15 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
     fs::write(&list, text.replace("it''s: about", "Prices")).expect("a file");
     assert!(push("from").contains("~ g/cipher-aes-db (description)"));
     publish(&node, "from", "AAAA", "KEY1");
-    let told = run(folder, &["config", "pull", "tree", "-n", "from"]);
-    assert!(told.contains("~ g/cipher-aes-db (description)"), "{told}");
+    let reported = run(dir, &["config", "pull", "tree", "-n", "from"]);
+    assert!(reported.contains("~ g/cipher-aes-db (description)"), "{reported}");
     assert_eq!(fs::read_to_string(&list).expect("a list"), text);
 
     // Without the metadata file, the key is unknown. The server keeps its existing key, and a new config gets none.
     fs::remove_file(&list).expect("it is there");
-    let before = config_with_attributes(folder, "from");
+    let before = config_with_attributes(dir, "from");
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
-    assert_eq!(config_with_attributes(folder, "from"), before);
+    assert_eq!(config_with_attributes(dir, "from"), before);
     assert!(
         push("new").contains(
             "+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown"
@@ -141,10 +138,10 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
         .expect("a file");
     assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description)"));
     fs::write(&list, "metadata: [").expect("a file");
-    let told = super::run::refused(folder, &["config", "push", "tree", "-n", "from", "--yes"]);
+    let reported = super::run::run_expecting_failure(dir, &["config", "push", "tree", "-n", "from", "--yes"]);
     assert!(
-        told.contains("nothing was changed: tree: .metadata.yml:"),
-        "{told}"
+        reported.contains("nothing was changed: tree: .metadata.yml:"),
+        "{reported}"
     );
     node.stop();
 }

@@ -9,9 +9,9 @@ use tempfile::TempDir;
 
 use super::run::{run, started, try_run};
 use support::ports;
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
-const TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
+const NACOS_SQL_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
 
 /// A running MariaDB with the Nacos tables. Killed on drop.
 struct Database {
@@ -28,22 +28,22 @@ impl Drop for Database {
     }
 }
 
-fn program(name: &str) -> PathBuf {
-    let folders = ["/usr/sbin", "/usr/bin"];
-    let mut found = folders.iter().map(|folder| Path::new(folder).join(name));
+fn find_program(name: &str) -> PathBuf {
+    let dirs = ["/usr/sbin", "/usr/bin"];
+    let mut found = dirs.iter().map(|dir| Path::new(dir).join(name));
     let path = found.find(|path| path.exists());
-    path.unwrap_or_else(|| panic!("{name} is not in {folders:?}; install MariaDB"))
+    path.unwrap_or_else(|| panic!("{name} is not in {dirs:?}; install MariaDB"))
 }
 
 impl Database {
     fn start() -> Database {
         let (server, install, client) = (
-            program("mariadbd"),
-            program("mariadb-install-db"),
-            program("mariadb"),
+            find_program("mariadbd"),
+            find_program("mariadb-install-db"),
+            find_program("mariadb"),
         );
-        let folder = TempDir::new().expect("a folder");
-        let data = format!("--datadir={}", folder.path().join("data").display());
+        let dir = TempDir::new().expect("a folder");
+        let data = format!("--datadir={}", dir.path().join("data").display());
         let quiet = |command: &mut Command| {
             let command = command.stdout(Stdio::null()).stderr(Stdio::null());
             command.status().expect("it runs").success()
@@ -53,7 +53,7 @@ impl Database {
         assert!(quiet(install), "there is no data folder for MariaDB");
         let (port, socket) = (
             ports::free(),
-            format!("--socket={}", folder.path().join("s").display()),
+            format!("--socket={}", dir.path().join("s").display()),
         );
         let mut server = Command::new(server);
         let server = server
@@ -79,7 +79,7 @@ impl Database {
         let database = Database {
             process,
             port,
-            _folder: folder,
+            _folder: dir,
         };
         let ask = || {
             let mut client = Command::new(&client);
@@ -91,8 +91,8 @@ impl Database {
             ]);
             client
         };
-        until_blocking("the database answers", || quiet(ask().args(["-e", "SELECT 1"])));
-        let tables = File::open(TABLES).expect("a file");
+        wait_until_blocking("the database answers", || quiet(ask().args(["-e", "SELECT 1"])));
+        let tables = File::open(NACOS_SQL_PATH).expect("a file");
         assert!(quiet(ask().stdin(tables)), "the tables cannot be made");
         database
     }
@@ -101,12 +101,12 @@ impl Database {
 #[test]
 fn nacos_database_is_imported_completely() {
     let database = Database::start();
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = started();
+    let dir = dir.path();
     let url = format!("mysql://nacos:se%20cret%401@127.0.0.1:{}/nacos", database.port);
-    let output = try_run(folder, &["import", "mysql", &url, "--json"]);
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{told}");
+    let output = try_run(dir, &["import", "mysql", &url, "--json"]);
+    let reported = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{reported}");
     let report: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     let items = report["items"].as_array().expect("items").iter();
     let created: Vec<_> = items.filter_map(|item| item["item"].as_str()).collect();
@@ -126,11 +126,8 @@ fn nacos_database_is_imported_completely() {
         report["leftOut"].to_string().contains("the user is disabled"),
         "{report:#}"
     );
-    assert_eq!(
-        run(folder, &["config", "get", "a.yaml", "-g", "g"]),
-        "a: 3 😀\r\n"
-    );
-    let history = run(folder, &["config", "history", "b.txt", "-g", "g"]);
+    assert_eq!(run(dir, &["config", "get", "a.yaml", "-g", "g"]), "a: 3 😀\r\n");
+    let history = run(dir, &["config", "history", "b.txt", "-g", "g"]);
     assert!(history.contains("ann") && history.contains("bob"), "{history}");
     node.stop();
 }

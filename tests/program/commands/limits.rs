@@ -3,30 +3,30 @@
 use serde_json::{Value, json};
 
 use super::run::{run, try_run};
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
 #[test]
 fn login_user_is_not_used_as_limit_user() {
-    let folder = tempfile::TempDir::new().expect("a folder");
-    let folder = folder.path();
-    let (node, port) = super::with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    let dir = tempfile::TempDir::new().expect("a folder");
+    let dir = dir.path();
+    let (node, port) = super::start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     node.wait_until_ready();
     let login = format!("--url http://127.0.0.1:{port} --user nacos --password long-enough-1");
     let of_address = format!("limit add --address 10.0.0.8 --connections 20 {login}");
-    until_blocking("the administrator can add a limit", || {
-        try_run(folder, &Vec::from_iter(of_address.split(' ')))
+    wait_until_blocking("the administrator can add a limit", || {
+        try_run(dir, &Vec::from_iter(of_address.split(' ')))
             .status
             .success()
     });
     let of_user = format!("limit add --of-user nacos --writes 5 --observe {login}");
-    let added = try_run(folder, &Vec::from_iter(of_user.split(' ')));
+    let added = try_run(dir, &Vec::from_iter(of_user.split(' ')));
     let warning = String::from_utf8_lossy(&added.stderr);
     assert!(
         added.status.success() && warning.contains("administrators are exempt from limits"),
         "{added:?}"
     );
     let listed = || -> Vec<Value> {
-        let all: Vec<Value> = serde_json::from_str(&run(folder, &["limit", "ls", "--json"])).expect("JSON");
+        let all: Vec<Value> = serde_json::from_str(&run(dir, &["limit", "ls", "--json"])).expect("JSON");
         let whom = |limit: &Value| {
             json!([
                 limit["address"].as_str().unwrap_or(""),
@@ -36,7 +36,7 @@ fn login_user_is_not_used_as_limit_user() {
         all.iter().map(whom).collect()
     };
     assert_eq!(listed(), [json!(["10.0.0.8", ""]), json!(["", "nacos"])]);
-    run(folder, &["limit", "rm", "1"]);
+    run(dir, &["limit", "rm", "1"]);
     assert_eq!(listed(), [json!(["", "nacos"])]);
     node.stop();
 }

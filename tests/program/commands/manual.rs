@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tempfile::TempDir;
 
 use super::run::run;
-use super::with_grpc;
+use super::start_node_with_grpc;
 use support::process::output;
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
 /// Guides whose examples need other software. The suites in `tests/suites` run them.
 const COVERED_BY_SUITES: [&str; 5] = [
@@ -90,11 +90,13 @@ fn run_script(script: &str, page: &Path) {
     } else {
         ""
     };
-    let (node, port) = with_grpc(directory, password);
+    let (node, port) = start_node_with_grpc(directory, password);
     node.wait_until_ready();
     let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
-    until_blocking(&level, || node.ask("GET", "/metrics").body.contains(&level));
-    until_blocking("the administrator exists", || {
+    wait_until_blocking(&level, || {
+        node.send_request("GET", "/metrics").body.contains(&level)
+    });
+    wait_until_blocking("the administrator exists", || {
         !has_administrator || run(directory, &["user", "list"]).contains("nacos")
     });
 

@@ -3,7 +3,7 @@
 use std::io::{PipeWriter, pipe};
 use std::process::{Command, Stdio};
 
-use super::run::started;
+use super::run::start_node_in_temp_dir;
 
 /// Returns the write end of a pipe that has no reader.
 fn closed_pipe() -> PipeWriter {
@@ -13,8 +13,8 @@ fn closed_pipe() -> PipeWriter {
 
 #[test]
 fn broken_pipe_is_not_failure() {
-    let (folder, node) = started();
-    std::fs::write(folder.path().join("text"), "a: 1\n").expect("a file");
+    let (dir, node) = start_node_in_temp_dir();
+    std::fs::write(dir.path().join("text"), "a: 1\n").expect("a file");
     let commands = [
         "--help",
         "--print-settings",
@@ -44,15 +44,15 @@ fn broken_pipe_is_not_failure() {
         let run = |out: Stdio, errors: Stdio| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
             let command = command.env_clear().args(["-e", "env"]).args(arguments.split(' '));
-            let command = command.current_dir(folder.path()).stdin(Stdio::null());
-            support::process::output_of(command.stdout(out).stderr(errors).spawn().expect("it runs"))
+            let command = command.current_dir(dir.path()).stdin(Stdio::null());
+            support::process::wait_for_output(command.stdout(out).stderr(errors).spawn().expect("it runs"))
         };
         // Each command is run twice. Some, such as `user add`, fail the second time.
         let output = run(closed_pipe().into(), Stdio::piped());
-        let told = String::from_utf8_lossy(&output.stderr);
+        let reported = String::from_utf8_lossy(&output.stderr);
         assert!(
-            !told.contains("panicked") && !told.contains("Broken pipe"),
-            "{arguments}: {told}"
+            !reported.contains("panicked") && !reported.contains("Broken pipe"),
+            "{arguments}: {reported}"
         );
         for code in [
             output.status.code(),

@@ -7,16 +7,19 @@ use support::process::output;
 fn undo_skips_publishes_that_changed_nothing() {
     let server = TestServer::start();
     let publish = |content: &str, message: &str| {
-        server.ask("POST", &format!("/v3/admin/cs/config?namespaceId=prod&groupName=DEFAULT_GROUP&dataId=a&content={content}&changeMessage={message}"));
+        server.send_admin_request("POST", &format!("/v3/admin/cs/config?namespaceId=prod&groupName=DEFAULT_GROUP&dataId=a&content={content}&changeMessage={message}"));
     };
     publish("good", "r6");
     publish("bad", "r7");
     // Another user repeats the publish, so it does not count as part of the first release.
     let token = server.add_user("job", "prod:*:*", "rw");
     let target = "/nacos/v3/admin/cs/config?namespaceId=prod&groupName=DEFAULT_GROUP&dataId=a&content=bad&changeMessage=r7";
-    assert_eq!(server.node.ask_as(&token, "POST", target).status, 200);
-    server.ok("config undo prod -m r7 --yes");
-    assert_eq!(server.ok("config get a -n prod"), "good");
+    assert_eq!(
+        server.node.send_request_with_token(&token, "POST", target).status,
+        200
+    );
+    server.run_ok("config undo prod -m r7 --yes");
+    assert_eq!(server.run_ok("config get a -n prod"), "good");
     publish("good", "r8");
     server
         .run("config undo prod -m r8 --yes")
@@ -28,55 +31,55 @@ fn undo_by_message_prefers_own_releases() {
     let server = TestServer::start();
     let [ann, bob] = [("ann", "prod:shop:*"), ("bob", "prod:pay:*")]
         .map(|(name, resource)| server.add_user(name, resource, "rw"));
-    server.ok(&format!(
+    server.run_ok(&format!(
         "config put a one -n prod -g shop -m deploy --token {ann}"
     ));
-    server.ok(&format!(
+    server.run_ok(&format!(
         "config put a one -n prod -g pay -m deploy --token {bob}"
     ));
-    server.ok(&format!("config undo prod -m deploy --yes --token {ann}"));
+    server.run_ok(&format!("config undo prod -m deploy --yes --token {ann}"));
     server
         .run("config get a -n prod -g shop")
         .assert_exit(1, "config prod/shop/a not found");
-    server.ok("config get a -n prod -g pay");
+    server.run_ok("config get a -n prod -g pay");
 }
 
 #[test]
 fn rollback_removes_newer_description() {
     let server = TestServer::start();
-    server.ok("config put a one");
-    server.ask(
+    server.run_ok("config put a one");
+    server.send_admin_request(
         "POST",
         "/v1/cs/configs?group=DEFAULT_GROUP&dataId=a&content=new&desc=newer",
     );
-    let versions = server.json("config history a");
-    server.ok(&format!(
+    let versions = server.run_json("config history a");
+    server.run_ok(&format!(
         "config rollback a {}",
         versions[1]["id"].as_str().expect("a version")
     ));
-    assert!(!server.ok("config get a --json").contains("newer"));
+    assert!(!server.run_ok("config get a --json").contains("newer"));
 }
 
 #[test]
 fn rollback_defaults_to_previous_version() {
     let server = TestServer::start();
     server.run("config rollback a").assert_exit(1, "not found");
-    server.ok("config put a one");
+    server.run_ok("config put a one");
     server
         .run("config rollback a")
         .assert_exit(1, "has no previous version");
     let rolled_back = || {
-        server.ok("config rollback a");
-        server.ok("config get a")
+        server.run_ok("config rollback a");
+        server.run_ok("config get a")
     };
-    let first = server.ok("config get a");
-    server.ok("config put a two");
-    let second = server.ok("config get a");
+    let first = server.run_ok("config get a");
+    server.run_ok("config put a two");
+    let second = server.run_ok("config get a");
     assert_eq!([rolled_back(), rolled_back()], [&*first, &*second]);
-    server.ok("config delete a");
+    server.run_ok("config delete a");
     assert_eq!(rolled_back(), second);
-    server.ok("config remove a");
-    server.ok("config put a one");
+    server.run_ok("config remove a");
+    server.run_ok("config put a one");
     assert_eq!(rolled_back(), second);
 }
 
@@ -84,17 +87,17 @@ fn rollback_defaults_to_previous_version() {
 fn listeners_shows_watching_client() {
     let server = TestServer::start();
     server.run("config listeners a").assert_exit(1, "not found");
-    server.ok("config put a one");
+    server.run_ok("config put a one");
     server
         .run("config listeners a")
         .assert_exit(0, "has no listeners");
     std::thread::scope(|scope| {
-        scope.spawn(|| server.ok("config watch a --count 1"));
-        while server.json("config listeners a")["current"] != 1 {
+        scope.spawn(|| server.run_ok("config watch a --count 1"));
+        while server.run_json("config listeners a")["current"] != 1 {
             std::thread::sleep(std::time::Duration::from_millis(50));
         }
-        let table = server.ok("config listeners a");
-        server.ok("config put a two");
+        let table = server.run_ok("config listeners a");
+        server.run_ok("config put a two");
         assert!(table.contains("127.0.0.1") && table.contains("latest"), "{table}");
     });
 }
@@ -102,8 +105,8 @@ fn listeners_shows_watching_client() {
 #[test]
 fn version_prints_same_as_flag() {
     let server = TestServer::start();
-    assert_eq!(server.ok("version"), server.ok("--version"));
-    assert_eq!(server.json("version")["version"], env!("CARGO_PKG_VERSION"));
+    assert_eq!(server.run_ok("version"), server.run_ok("--version"));
+    assert_eq!(server.run_json("version")["version"], env!("CARGO_PKG_VERSION"));
 }
 
 #[test]
@@ -111,7 +114,7 @@ fn approvals_reports_resulting_rules() {
     let server = TestServer::start();
     assert!(
         server
-            .ok("namespace approvals prod 1 --of-group secret")
+            .run_ok("namespace approvals prod 1 --of-group secret")
             .starts_with("changes in prod require 1 approval for group secret\n")
     );
     server
@@ -124,8 +127,8 @@ fn partial_results_are_marked_partial() {
     let server = TestServer::start();
     let token = server.add_user("bob", "prod:*:*", "rw");
     for namespace in ["prod", "public"] {
-        server.ok(&format!("service register db 10.0.0.7:80 -n {namespace}"));
-        server.ok(&format!("config put {namespace}.txt one -n {namespace}"));
+        server.run_ok(&format!("service register db 10.0.0.7:80 -n {namespace}"));
+        server.run_ok(&format!("config put {namespace}.txt one -n {namespace}"));
     }
     let done = server.run(&format!("machine offline 10.0.0.7 --yes --json --token {token}"));
     assert!(
@@ -171,8 +174,8 @@ fn missing_objects_fail_only_with_must_exist() {
 fn scheduled_change_reports_missing_requirements() {
     let server = TestServer::start();
     let token = server.add_user("ann", "prod:*:*", "rw");
-    server.ok("config put a one -n prod");
-    server.ok("namespace approvals prod 1");
+    server.run_ok("config put a one -n prod");
+    server.run_ok("namespace approvals prod 1");
     let later = format!("-n prod --at 2099-01-01T00:00Z --token {token}");
     server
         .run(&format!("config put a two --if-md5 {} {later}", "0".repeat(32)))
@@ -190,18 +193,18 @@ fn second_administrator_requires_emergency_under_approval_rule() {
     assert_eq!(
         server
             .node
-            .ask_as(&ann, "POST", &format!("/nacos{route}ann"))
+            .send_request_with_token(&ann, "POST", &format!("/nacos{route}ann"))
             .status,
         403
     );
-    server.ask("POST", &format!("{route}bob"));
-    let emergencies = || server.ask("GET", "/v3/console/rnacos/activity?emergency=true");
+    server.send_admin_request("POST", &format!("{route}bob"));
+    let emergencies = || server.send_admin_request("GET", "/v3/console/rnacos/activity?emergency=true");
     assert!(!emergencies().contains("bob"));
-    server.ok("namespace approvals prod 1");
+    server.run_ok("namespace approvals prod 1");
     assert_eq!(
         server
             .node
-            .ask_as(&ann, "POST", "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=ann")
+            .send_request_with_token(&ann, "POST", "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=ann")
             .status,
         403
     );
@@ -209,9 +212,11 @@ fn second_administrator_requires_emergency_under_approval_rule() {
         .run("role add ROLE_ADMIN ann")
         .assert_exit(0, "as an emergency");
     assert!(emergencies().contains("ann"), "{}", emergencies());
-    let refused = server
-        .node
-        .ask_as(&ann, "POST", "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=bob");
+    let refused = server.node.send_request_with_token(
+        &ann,
+        "POST",
+        "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=bob",
+    );
     assert!(
         refused.body.contains("is not permitted to create"),
         "{}",
@@ -223,26 +228,31 @@ fn second_administrator_requires_emergency_under_approval_rule() {
 fn one_reader_cannot_exhaust_comment_limit() {
     let server = TestServer::start();
     let bots = ["first", "second"].map(|name| server.add_user(name, "public:*:*", "r"));
-    let id = &server.json("config propose a one")["proposal"];
+    let id = &server.run_json("config propose a one")["proposal"];
     let comment = format!("/v3/console/rnacos/proposals?id={id}&action=comment&text=checked");
     for (bot, accepted) in bots.iter().zip([50, 30]) {
-        let statuses = (0..60).map(|_| server.node.ask_as(bot, "PUT", &format!("/nacos{comment}")).status);
+        let statuses = (0..60).map(|_| {
+            server
+                .node
+                .send_request_with_token(bot, "PUT", &format!("/nacos{comment}"))
+                .status
+        });
         assert_eq!(statuses.filter(|status| *status == 200).count(), accepted);
     }
-    server.ask("PUT", &comment);
+    server.send_admin_request("PUT", &comment);
 }
 
 #[test]
 fn excluded_configs_are_neither_pulled_nor_pruned() {
     let server = TestServer::start();
     for name in [".env", "kept", "a"] {
-        server.ok(&format!("config put {name} one"));
+        server.run_ok(&format!("config put {name} one"));
     }
     server.run("config pull tree --dry-run").assert_exit(1, "");
-    server.ok("config pull tree --exclude .env --exclude DEFAULT_GROUP/k*");
+    server.run_ok("config pull tree --exclude .env --exclude DEFAULT_GROUP/k*");
     assert!(
         server
-            .ok("config push tree --prune --yes --exclude kept")
+            .run_ok("config push tree --prune --yes --exclude kept")
             .contains("0 deleted, 1 unchanged")
     );
 }
@@ -250,8 +260,8 @@ fn excluded_configs_are_neither_pulled_nor_pruned() {
 #[test]
 fn zip_is_exported_to_pipe() {
     let server = TestServer::start();
-    server.ok("config put a one");
-    let mut command = std::process::Command::new(support::process::program());
+    server.run_ok("config put a one");
+    let mut command = std::process::Command::new(support::process::binary_path());
     command
         .env_clear()
         .args(["export", "zip", "/dev/stdout", "-e", "env"]);

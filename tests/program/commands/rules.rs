@@ -12,15 +12,15 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 
-use super::run::{run, started, try_run};
-use support::process::{output, program};
-use support::wait::until_blocking;
+use super::run::{run, start_node_in_temp_dir, try_run};
+use support::process::{binary_path, output};
+use support::wait::wait_until_blocking;
 
 /// Each command with the arguments in its usage, such as `("config get", "<DATA_ID>")`.
 static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let (mut found, mut open) = (Vec::new(), vec![String::new()]);
     while let Some(command) = open.pop() {
-        let mut asked = std::process::Command::new(program());
+        let mut asked = std::process::Command::new(binary_path());
         // The short help of the program itself lists the commands in groups.
         let flag = if command.is_empty() { "--help" } else { "-h" };
         let help = output(asked.env_clear().args(command.split_whitespace()).arg(flag));
@@ -42,7 +42,7 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
 });
 
 /// Asserts that these command lines cover each command whose usage has one of the words.
-fn assert_covered<'a>(words: &[&str], lines: impl IntoIterator<Item = &'a str>) {
+fn assert_commands_covered<'a>(words: &[&str], lines: impl IntoIterator<Item = &'a str>) {
     let lines: Vec<_> = lines.into_iter().map(|line| format!("{line} ")).collect();
     let meant = COMMANDS
         .iter()
@@ -58,13 +58,13 @@ fn assert_covered<'a>(words: &[&str], lines: impl IntoIterator<Item = &'a str>) 
     );
 }
 
-fn words(line: &str) -> Vec<&str> {
+fn split_words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
 /// The exit code of a command, and all its output.
-fn outcome(folder: &Path, line: &str) -> (Option<i32>, String) {
-    let output = try_run(folder, &words(line));
+fn exit_code_and_output(dir: &Path, line: &str) -> (Option<i32>, String) {
+    let output = try_run(dir, &split_words(line));
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     (output.status.code(), printed)
 }
@@ -163,27 +163,27 @@ const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config wa
 fn commands_without_effect_fail() {
     let lines = FAILING_COMMANDS.iter().map(|(line, _)| *line);
     // The last two are covered by their own tests: one needs a feature, the other takes no settings file.
-    assert_covered(
+    assert_commands_covered(
         &["Usage"],
         lines
             .chain(COMMANDS_WITHOUT_FAILURE_CASE.split(", "))
             .chain(["import mysql", "dev"]),
     );
-    let folder = tempfile::TempDir::new().expect("a folder");
-    let folder = folder.path();
-    let (node, _) = super::with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    let dir = tempfile::TempDir::new().expect("a folder");
+    let dir = dir.path();
+    let (node, _) = super::start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     node.wait_until_ready();
-    until_blocking("there is an administrator", || {
-        run(folder, &["user", "list"]).contains("nacos")
+    wait_until_blocking("there is an administrator", || {
+        run(dir, &["user", "list"]).contains("nacos")
     });
-    node.ask(
+    node.send_request(
         "POST",
         "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80",
     );
-    fs::write(folder.join("text"), "text").expect("a file");
-    fs::write(folder.join("empty"), "").expect("a file");
+    fs::write(dir.join("text"), "text").expect("a file");
+    fs::write(dir.join("empty"), "").expect("a file");
     let wrong = FAILING_COMMANDS.iter().filter_map(|(line, part)| {
-        let (code, printed) = outcome(folder, line);
+        let (code, printed) = exit_code_and_output(dir, line);
         (code != Some(1) || !printed.contains(part)).then(|| format!("{line}: {code:?} {printed}"))
     });
     let wrong: Vec<_> = wrong.collect();
@@ -191,63 +191,73 @@ fn commands_without_effect_fail() {
     node.stop();
 }
 
-const TEXT: &str = "title: 商店 é\r\n\tlast: line ";
-const SKILL: &str = "---\r\n  name: tidy\r\n  description: Use when: 整理\r\n---\r\nSort.";
-const SERVER: &str = r#"{"name": "com.example/notes", "title": "笔记", "version": "1.0.0",
+const SAMPLE_CONFIG_CONTENT: &str = "title: 商店 é\r\n\tlast: line ";
+const SAMPLE_SKILL: &str = "---\r\n  name: tidy\r\n  description: Use when: 整理\r\n---\r\nSort.";
+const SAMPLE_MCP_SERVER: &str = r#"{"name": "com.example/notes", "title": "笔记", "version": "1.0.0",
     "remotes": [{"type": "sse", "url": "https://[fd00::7]/sse?a=1"}, {"type": "streamable-http", "url": "{base}/mcp"}]}"#;
-const CARD: &str =
+const SAMPLE_AGENT_CARD: &str =
     r#"{"name": "Help Desk", "description": "订票", "version": "1", "url": "http://a/", "own": [1]}"#;
 
 /// A file, its content, the commands that upload it, and the command that prints it again or writes it below `out`.
 const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
     (
         "a.txt",
-        TEXT,
+        SAMPLE_CONFIG_CONTENT,
         &["config put a.txt a.txt", "config diff a.txt a.txt"],
         "config get a.txt",
     ),
     (
         "b.txt",
-        TEXT,
+        SAMPLE_CONFIG_CONTENT,
         &["config propose b.txt b.txt --json", "config publish NUMBER"],
         "config get b.txt",
     ),
     (
         "tree/g/c.txt",
-        TEXT,
+        SAMPLE_CONFIG_CONTENT,
         &["config push tree --yes"],
         "config get c.txt -g g",
     ),
-    ("g/c.txt", TEXT, &[], "config pull out"),
+    ("g/c.txt", SAMPLE_CONFIG_CONTENT, &[], "config pull out"),
     (
         "a.txt",
-        TEXT,
+        SAMPLE_CONFIG_CONTENT,
         &["export zip all.zip", "import zip all.zip -n copy"],
         "config get a.txt -n copy",
     ),
     (
         "a.txt",
-        TEXT,
+        SAMPLE_CONFIG_CONTENT,
         &["backup all", "backup verify all", "backup ls all"],
         "backup cat all a.txt",
     ),
     (
         "a.txt",
-        TEXT,
+        SAMPLE_CONFIG_CONTENT,
         &["config rm a.txt", "restore all --configs-of public --yes"],
         "config get a.txt",
     ),
-    ("prompt", TEXT, &["prompt put a prompt"], "prompt get a"),
-    ("tidy/SKILL.md", SKILL, &["skill push tidy"], "skill get tidy out"),
+    (
+        "prompt",
+        SAMPLE_CONFIG_CONTENT,
+        &["prompt put a prompt"],
+        "prompt get a",
+    ),
+    (
+        "tidy/SKILL.md",
+        SAMPLE_SKILL,
+        &["skill push tidy"],
+        "skill get tidy out",
+    ),
     (
         "server.json",
-        SERVER,
+        SAMPLE_MCP_SERVER,
         &["mcp put server.json"],
         "mcp get com.example/notes",
     ),
     (
         "card.json",
-        CARD,
+        SAMPLE_AGENT_CARD,
         &["agent put card.json"],
         "agent get Help\u{a0}Desk",
     ),
@@ -258,26 +268,26 @@ fn content_round_trips() {
     let lines = ROUND_TRIPS
         .iter()
         .flat_map(|(.., ins, out)| ins.iter().chain([out]).copied());
-    assert_covered(&["FILE", "DIR"], lines);
-    let (folder, node) = started();
-    let folder = folder.path();
-    run(folder, &["namespace", "add", "copy"]);
+    assert_commands_covered(&["FILE", "DIR"], lines);
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    run(dir, &["namespace", "add", "copy"]);
     for (file, content, ins, out) in ROUND_TRIPS {
-        let path = folder.join(file);
+        let path = dir.join(file);
         fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
         fs::write(path, content).expect("a file");
         let mut answer = Value::Null;
         for line in *ins {
             let line = line.replace("NUMBER", &answer["proposal"].to_string());
-            answer = serde_json::from_str(&run(folder, &words(&line))).unwrap_or_default();
+            answer = serde_json::from_str(&run(dir, &split_words(&line))).unwrap_or_default();
         }
-        let arguments: Vec<_> = words(out)
+        let arguments: Vec<_> = split_words(out)
             .iter()
             .map(|word| word.replace('\u{a0}', " "))
             .collect();
-        let mut got = run(folder, &arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        let mut got = run(dir, &arguments.iter().map(String::as_str).collect::<Vec<_>>());
         if out.ends_with(" out") {
-            got = fs::read_to_string(folder.join("out").join(file)).expect("a file");
+            got = fs::read_to_string(dir.join("out").join(file)).expect("a file");
         }
         let Ok(Value::Object(fields)) = serde_json::from_str(content) else {
             assert_eq!(got, *content, "{out}");
@@ -292,7 +302,7 @@ fn content_round_trips() {
 }
 
 /// Commands in execution order, each with a substring of its output. Java writes IPv6 addresses in the long form.
-const WITH_IPV6: &[(&str, &str)] = &[
+const IPV6_COMMANDS: &[(&str, &str)] = &[
     ("service register db [fd00:0:0:0:0:0:0:a]:80", "registered"),
     ("service register db [FD00::A]:80", "registered"),
     ("service get db", "[FD00::A]:80"),
@@ -307,45 +317,46 @@ const WITH_IPV6: &[(&str, &str)] = &[
 fn ipv6_addresses_are_compared_by_value() {
     // The address of a webhook is a URL. The `bootstrap` tests cover a cluster on IPv6.
     let others = ["webhook add", "cluster add"];
-    assert_covered(
+    assert_commands_covered(
         &["ADDRESS", "IP:PORT"],
-        WITH_IPV6.iter().map(|(line, _)| *line).chain(others),
+        IPV6_COMMANDS.iter().map(|(line, _)| *line).chain(others),
     );
-    let (folder, node) = started();
-    let folder = folder.path();
-    node.ask(
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
+    node.send_request(
         "POST",
         "/nacos/v1/ns/instance?serviceName=app&ip=%5Bfd00:0:0:0:0:0:0:a%5D&port=81",
     );
-    for (line, part) in WITH_IPV6 {
-        let printed = run(folder, &words(line));
+    for (line, part) in IPV6_COMMANDS {
+        let printed = run(dir, &split_words(line));
         assert!(printed.contains(part), "{line}: {printed}");
     }
     let server = json!({
         "serverSpecification": {"name": "stock", "version": "1", "protocol": "mcp-sse"},
         "endpointSpecification": {"type": "DIRECT", "data": {"address": "fd00::7", "port": 80}},
     });
-    fs::write(folder.join("server"), server.to_string()).expect("a file");
-    run(folder, &["mcp", "put", "server"]);
-    let listed = node.ask("GET", "/v0.1/servers").body;
+    fs::write(dir.join("server"), server.to_string()).expect("a file");
+    run(dir, &["mcp", "put", "server"]);
+    let listed = node.send_request("GET", "/v0.1/servers").body;
     assert!(listed.contains("http://[fd00::7]:80"), "{listed}");
     node.stop();
 }
 
 #[test]
 fn instance_brought_online_has_registered_state() {
-    let (folder, node) = started();
-    let folder = folder.path();
+    let (dir, node) = start_node_in_temp_dir();
+    let dir = dir.path();
     let instance = "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80";
     let send = |verb, enabled| {
         assert_eq!(
-            node.ask(verb, &format!("{instance}&enabled={enabled}")).body,
+            node.send_request(verb, &format!("{instance}&enabled={enabled}"))
+                .body,
             "ok"
         )
     };
-    let is_called = || run(folder, &["machine", "get", "10.0.0.1"]).contains("healthy");
-    let take_out = || run(folder, &["machine", "offline", "10.0.0.1", "--yes"]);
-    let put_back = || run(folder, &["machine", "online", "10.0.0.1"]);
+    let is_called = || run(dir, &["machine", "get", "10.0.0.1"]).contains("healthy");
+    let take_out = || run(dir, &["machine", "offline", "10.0.0.1", "--yes"]);
+    let put_back = || run(dir, &["machine", "online", "10.0.0.1"]);
     for undo in [
         &(|| drop(put_back())) as &dyn Fn(),
         &|| send("PUT", true),
@@ -373,9 +384,12 @@ fn instance_brought_online_has_registered_state() {
 
 #[test]
 fn missing_administrator_is_reported() {
-    let (folder, node) = started();
-    until_blocking("the command is told why it cannot log in", || {
-        let (_, printed) = outcome(folder.path(), &format!("clients --url http://{}", node.http()));
+    let (dir, node) = start_node_in_temp_dir();
+    wait_until_blocking("the command is told why it cannot log in", || {
+        let (_, printed) = exit_code_and_output(
+            dir.path(),
+            &format!("clients --url http://{}", node.http_address()),
+        );
         printed
             .contains("no administrator exists yet")
             .then_some(())

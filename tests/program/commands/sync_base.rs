@@ -2,45 +2,45 @@
 //! stands in for Nacos; `tests/suites/migration` runs the same steps against its mock and against real Nacos.
 
 use super::with_users::{PASSWORD, TestServer};
-use support::wait::until_blocking;
+use support::wait::wait_until_blocking;
 
 /// This cluster, after it has imported the configs `a` to `f` and one instance of each of `db` and `cache`.
-struct Imported {
+struct ImportedCluster {
     here: TestServer,
     there: TestServer,
     /// The address of the other registry, with its credentials.
     remote: String,
 }
 
-impl Imported {
-    fn start() -> Imported {
+impl ImportedCluster {
+    fn start() -> ImportedCluster {
         let (here, there) = (TestServer::start(), TestServer::start());
         ["a", "b", "c", "d", "e", "f"]
             .iter()
-            .for_each(|name| put(&there, name, "old"));
-        there.ok("service register db 10.0.0.1:80");
-        there.ok("service register cache 10.0.0.1:80");
+            .for_each(|name| put_config(&there, name, "old"));
+        there.run_ok("service register db 10.0.0.1:80");
+        there.run_ok("service register cache 10.0.0.1:80");
         let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", there.url());
-        here.ok(&format!("import nacos {remote} --without-users"));
-        Imported { here, there, remote }
+        here.run_ok(&format!("import nacos {remote} --without-users"));
+        ImportedCluster { here, there, remote }
     }
 
     /// Applies one change of each kind.
     fn diverge(&self) {
         let (here, there) = (&self.here, &self.there);
-        put(here, "a", "here");
-        put(there, "b", "there");
-        here.ok("config rm c");
-        there.ok("config rm d");
-        put(here, "e", "here");
-        put(there, "e", "there");
-        here.ok("service deregister db 10.0.0.1:80");
-        there.ok("service deregister cache 10.0.0.1:80");
+        put_config(here, "a", "here");
+        put_config(there, "b", "there");
+        here.run_ok("config rm c");
+        there.run_ok("config rm d");
+        put_config(here, "e", "here");
+        put_config(there, "e", "there");
+        here.run_ok("service deregister db 10.0.0.1:80");
+        there.run_ok("service deregister cache 10.0.0.1:80");
     }
 }
 
-fn put(server: &TestServer, name: &str, content: &str) {
-    server.ask(
+fn put_config(server: &TestServer, name: &str, content: &str) {
+    server.send_admin_request(
         "POST",
         &format!("/v1/cs/configs?group=DEFAULT_GROUP&dataId={name}&content={content}"),
     );
@@ -48,7 +48,7 @@ fn put(server: &TestServer, name: &str, content: &str) {
 
 /// The contents of `a` to `f`, and the numbers of instances of `db` and `cache`.
 fn state(server: &TestServer) -> String {
-    let get = |target: String| server.node.ask("GET", &format!("/nacos/v1{target}"));
+    let get = |target: String| server.node.send_request("GET", &format!("/nacos/v1{target}"));
     let configs = ["a", "b", "c", "d", "e", "f"]
         .map(|name| get(format!("/cs/configs?group=DEFAULT_GROUP&dataId={name}")));
     let configs = configs.map(|answer| {
@@ -69,10 +69,13 @@ fn state(server: &TestServer) -> String {
 
 #[test]
 fn follow_lists_writes_and_keeps_changes_of_both_sides() {
-    let sides = Imported::start();
-    let Imported { here, there, remote } = &sides;
+    let sides = ImportedCluster::start();
+    let ImportedCluster { here, there, remote } = &sides;
     sides.diverge();
-    let (before, planned) = (state(there), here.ok(&format!("follow nacos {remote} --dry-run")));
+    let (before, planned) = (
+        state(there),
+        here.run_ok(&format!("follow nacos {remote} --dry-run")),
+    );
     let to_there = "\n~ config public/DEFAULT_GROUP/a\n- config public/DEFAULT_GROUP/c\n- instance 10.0.0.1:80:DEFAULT of public/DEFAULT_GROUP/db\n";
     assert!(
         planned.starts_with("3 writes") && planned.contains(to_there),
@@ -86,13 +89,13 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     there
         .run("config get rnacos.follow")
         .assert_exit(1, "rnacos.follow not found");
-    assert!(here.ok(&format!("follow nacos {remote}")).contains(to_there));
+    assert!(here.run_ok(&format!("follow nacos {remote}")).contains(to_there));
     for side in [here, there] {
-        until_blocking("both sides have all changes", || {
+        wait_until_blocking("both sides have all changes", || {
             state(side) == "here there - - there old [0, 0]"
         });
     }
-    let status = here.ok("follow status");
+    let status = here.run_ok("follow status");
     let conflicts: Vec<_> = status
         .lines()
         .filter(|line| line.starts_with("conflict"))
@@ -103,10 +106,10 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
     );
 
     // The sync base (the last common state) outlives the sync task.
-    until_blocking("following ends", || here.run("follow finish").code == 0);
-    until_blocking("the task is gone", || here.run("follow status").code == 1);
-    put(there, "a", "newer");
-    here.ok(&format!(
+    wait_until_blocking("following ends", || here.run("follow finish").code == 0);
+    wait_until_blocking("the task is gone", || here.run("follow status").code == 1);
+    put_config(there, "a", "newer");
+    here.run_ok(&format!(
         "export nacos {remote} --policy overwrite --prune --without-users"
     ));
     assert_eq!(state(there), "newer there - - there old [0, 0]");
@@ -114,40 +117,42 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
 
 #[test]
 fn export_and_import_keep_target_only_changes() {
-    let sides = Imported::start();
-    let Imported { here, there, remote } = &sides;
+    let sides = ImportedCluster::start();
+    let ImportedCluster { here, there, remote } = &sides;
     sides.diverge();
-    let exported = here.ok(&format!(
+    let exported = here.run_ok(&format!(
         "export nacos {remote} --policy overwrite --prune --without-users"
     ));
     assert_eq!(state(there), "here there - - here old [0, 0]");
     assert_eq!(exported.matches("conflict").count(), 1, "{exported}");
-    put(here, "a", "newer");
-    here.ok("config rm f");
-    here.ok(&format!(
+    put_config(here, "a", "newer");
+    here.run_ok("config rm f");
+    here.run_ok(&format!(
         "import nacos {remote} --policy overwrite --without-users"
     ));
     assert_eq!(state(here), "newer there - old here - [0, 1]");
-    here.ok(&format!(
+    here.run_ok(&format!(
         "import nacos {remote} --policy overwrite --without-users --ignore-base"
     ));
     assert_eq!(state(here), "here there - old here old [0, 1]");
 }
 
 #[test]
-fn base_does_not_apply_to_another_registry() {
-    let (sides, empty) = (Imported::start(), TestServer::start());
+fn sync_base_does_not_apply_to_another_registry() {
+    let (sides, empty) = (ImportedCluster::start(), TestServer::start());
     let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());
-    let planned = sides.here.ok(&format!("follow nacos {remote} --dry-run"));
+    let planned = sides.here.run_ok(&format!("follow nacos {remote} --dry-run"));
     assert!(
         planned.starts_with("There is no sync base") && planned.contains("0 writes to this cluster"),
         "{planned}"
     );
-    sides.here.ok(&format!("export nacos {remote} --without-users"));
+    sides
+        .here
+        .run_ok(&format!("export nacos {remote} --without-users"));
     assert_eq!(state(&empty), "old old old old old old [1, 1]");
     // The sync base (the last common state) still applies to the same registry under another name.
-    sides.there.ok("config rm a");
-    let planned = sides.here.ok(&format!(
+    sides.there.run_ok("config rm a");
+    let planned = sides.here.run_ok(&format!(
         "follow nacos {} --dry-run",
         sides.remote.replace("127.0.0.1", "localhost")
     ));
@@ -160,14 +165,14 @@ fn base_does_not_apply_to_another_registry() {
 #[test]
 fn read_only_copy_syncs_type_change() {
     let (here, there) = (TestServer::start(), TestServer::start());
-    there.ok("config put a one -n prod --type text");
-    here.ok(&format!(
+    there.run_ok("config put a one -n prod --type text");
+    here.run_ok(&format!(
         "follow rnacos {} --remote-user nacos --remote-password {PASSWORD} --namespaces prod",
         there.url()
     ));
-    until_blocking("it is copied", || here.run("config get a -n prod").code == 0);
-    there.ok("config put a one -n prod --type yaml");
-    until_blocking("its type is copied", || {
-        here.ok("config ls -n prod").contains("yaml")
+    wait_until_blocking("it is copied", || here.run("config get a -n prod").code == 0);
+    there.run_ok("config put a one -n prod --type yaml");
+    wait_until_blocking("its type is copied", || {
+        here.run_ok("config ls -n prod").contains("yaml")
     });
 }

@@ -44,8 +44,8 @@ fn display_name_is_rejected_as_namespace_id() {
 #[test]
 fn hints_list_only_readable_groups() {
     let server = TestServer::start();
-    server.ok("config put gateway one -n prod -g payments");
-    server.ok("service register gateway 10.0.0.7:80 -n prod -g core");
+    server.run_ok("config put gateway one -n prod -g payments");
+    server.run_ok("service register gateway 10.0.0.7:80 -n prod -g core");
     server
         .run("config get gateway -n prod")
         .assert_exit(1, "use -g payments");
@@ -90,7 +90,7 @@ fn invalid_profile_does_not_write_to_another_server() {
     server
         .run("config get a")
         .assert_exit(1, "DEFAULT_GROUP/a not found");
-    assert_eq!(server.ok("config get a --profile p"), "value: 1");
+    assert_eq!(server.run_ok("config get a --profile p"), "value: 1");
     server
         .run("config get a --profile p -n public")
         .assert_exit(1, "DEFAULT_GROUP/a not found");
@@ -99,19 +99,19 @@ fn invalid_profile_does_not_write_to_another_server() {
 #[test]
 fn server_selectors_are_never_silently_ignored() {
     let (server, other) = (TestServer::start(), TestServer::start());
-    let (url, port) = (other.url(), other.node.http().port());
+    let (url, port) = (other.url(), other.node.http_address().port());
     server
-        .run_bare("config put a one --data-dir db")
+        .run_without_settings("config put a one --data-dir db")
         .assert_exit(0, "");
-    assert_eq!(server.ok("config get a"), "value: 1");
+    assert_eq!(server.run_ok("config get a"), "value: 1");
     server
-        .run_bare("config put a one --data-dir absent")
+        .run_without_settings("config put a one --data-dir absent")
         .assert_exit(1, "no node is running");
     server
-        .run_bare(&format!("config put a one --data-dir db --http-port {port}"))
+        .run_without_settings(&format!("config put a one --data-dir db --http-port {port}"))
         .assert_exit(1, "uses HTTP port");
     server
-        .run_bare(&format!("RNACOS_URL={url} config put a one --data-dir db"))
+        .run_without_settings(&format!("RNACOS_URL={url} config put a one --data-dir db"))
         .assert_exit(1, "does not match the local node");
     other
         .run("config get a")
@@ -126,14 +126,14 @@ fn server_selectors_are_never_silently_ignored() {
         .run(&format!("RNACOS_URL={url} user list"))
         .assert_exit(0, "RNACOS_URL is ignored");
     server
-        .run_bare(&format!("RNACOS_URL={url} cluster status --data-dir db"))
+        .run_without_settings(&format!("RNACOS_URL={url} cluster status --data-dir db"))
         .assert_exit(0, "RNACOS_URL is ignored");
 }
 
 #[test]
 fn login_errors_name_required_settings() {
     let server = TestServer::start();
-    let list = |more: &str| server.run_bare(&format!("webhook ls --url {}{more}", server.url()));
+    let list = |more: &str| server.run_without_settings(&format!("webhook ls --url {}{more}", server.url()));
     list("").assert_exit(1, "rnacos: login required; set RNACOS_USER");
     list(" --user nacos --password wrong").assert_exit(1, "password");
     list(" --token wrong").assert_exit(1, "rnacos: the access token is invalid");

@@ -5,20 +5,20 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use tempfile::TempDir;
 
-use super::run::{refused, run};
-use super::watch_until_shown;
+use super::run::{run, run_expecting_failure};
+use super::watch_until_change_printed;
 use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
 use support::ports;
 use support::process::Node;
 
 #[test]
 fn cli_presents_client_certificate() {
-    let folder = TempDir::new().expect("a folder");
-    let folder = folder.path();
+    let dir = TempDir::new().expect("a folder");
+    let dir = dir.path();
     let authority = CertificateAuthority::new("company");
-    let trusted = authority.write(folder);
+    let trusted = authority.write(dir);
     let made = |name: &str, by: Option<&CertificateAuthority>| {
-        let files = CertificateFiles::in_directory(folder, name);
+        let files = CertificateFiles::in_directory(dir, name);
         files.renew(
             name,
             CertificateSpec {
@@ -41,29 +41,26 @@ fn cli_presents_client_certificate() {
          RNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n",
         port + 1000
     );
-    fs::write(folder.join("env"), settings).expect("a file");
-    let node = Node::start(folder, "env", port);
+    fs::write(dir.join("env"), settings).expect("a file");
+    let node = Node::start(dir, "env", port);
     node.wait_until_ready();
     let url = format!("https://127.0.0.1:{port}");
     let with =
         |more: &[&'static str]| [&["config", "ls", "--url", &url, "--ca-file", &trusted], more].concat();
 
-    assert!(refused(folder, &with(&[])).contains("specify one with --cert-file and --key-file"));
+    assert!(run_expecting_failure(dir, &with(&[])).contains("specify one with --cert-file and --key-file"));
     made("mine", Some(&authority));
-    run(
-        folder,
-        &with(&["--cert-file", "mine.crt", "--key-file", "mine.key"]),
-    );
-    let both = ["mine.key", "mine.crt"].map(|name| fs::read(folder.join(name)).expect("a file"));
-    fs::write(folder.join("both.pem"), both.concat()).expect("a file");
-    run(folder, &with(&["--cert-file", "both.pem"]));
+    run(dir, &with(&["--cert-file", "mine.crt", "--key-file", "mine.key"]));
+    let both = ["mine.key", "mine.crt"].map(|name| fs::read(dir.join(name)).expect("a file"));
+    fs::write(dir.join("both.pem"), both.concat()).expect("a file");
+    run(dir, &with(&["--cert-file", "both.pem"]));
 
     // Change notifications arrive over gRPC.
     let server = &with(&["--cert-file", "both.pem"])[2..];
     let watch = [&["config", "watch", "a.yaml", "-g", "g", "--count", "1"], server].concat();
-    let shown = watch_until_shown(folder, &watch, |number| {
+    let shown = watch_until_change_printed(dir, &watch, |number| {
         let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");
-        assert_eq!(node.ask("POST", &target).body, "true");
+        assert_eq!(node.send_request("POST", &target).body, "true");
     });
     assert!(shown.contains("+number: "), "{shown}");
 
@@ -87,8 +84,8 @@ fn cli_presents_client_certificate() {
         ),
         (&["--cert-file", "nosuch.crt"], "nosuch.crt: "),
     ] {
-        let told = refused(folder, &with(files));
-        assert!(told.contains(why), "{files:?}: {told}");
+        let reported = run_expecting_failure(dir, &with(files));
+        assert!(reported.contains(why), "{files:?}: {reported}");
     }
     node.stop();
 }

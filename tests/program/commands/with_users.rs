@@ -6,9 +6,9 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::with_grpc;
-use support::process::{Node, output_of, program};
-use support::wait::until_blocking;
+use super::start_node_with_grpc;
+use support::process::{Node, binary_path, wait_for_output};
+use support::wait::wait_until_blocking;
 
 pub(super) const PASSWORD: &str = "correct-horse-9";
 
@@ -38,14 +38,16 @@ impl CommandOutcome {
 impl TestServer {
     pub(super) fn start() -> TestServer {
         let directory = TempDir::new().expect("a directory");
-        let (node, _) = with_grpc(
+        let (node, _) = start_node_with_grpc(
             directory.path(),
             &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\n"),
         );
         let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
         node.wait_until_ready();
-        until_blocking(&level, || node.ask("GET", "/metrics").body.contains(&level));
-        let token = until_blocking("the administrator logs in", || log_in(&node, "nacos"));
+        wait_until_blocking(&level, || {
+            node.send_request("GET", "/metrics").body.contains(&level)
+        });
+        let token = wait_until_blocking("the administrator logs in", || log_in(&node, "nacos"));
         let server = TestServer {
             directory,
             node,
@@ -53,12 +55,12 @@ impl TestServer {
         };
         server.write("one", "value: 1");
         server.write("two", "value: 2");
-        server.ok("namespace add prod --name Production");
+        server.run_ok("namespace add prod --name Production");
         server
     }
 
     pub(super) fn url(&self) -> String {
-        format!("http://{}", self.node.http())
+        format!("http://{}", self.node.http_address())
     }
 
     pub(super) fn write(&self, name: &str, content: &str) {
@@ -69,9 +71,9 @@ impl TestServer {
     }
 
     /// Runs a command without the settings of the server. Words such as `NAME=value` at its start are variables.
-    pub(super) fn run_bare(&self, line: &str) -> CommandOutcome {
+    pub(super) fn run_without_settings(&self, line: &str) -> CommandOutcome {
         let mut words = line.split(' ').peekable();
-        let mut command = Command::new(program());
+        let mut command = Command::new(binary_path());
         command
             .env_clear()
             .env("HOME", self.directory.path())
@@ -85,7 +87,7 @@ impl TestServer {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        let done = output_of(command.spawn().expect("it starts"));
+        let done = wait_for_output(command.spawn().expect("it starts"));
         CommandOutcome {
             code: done.status.code().expect("an exit code"),
             stdout: String::from_utf8_lossy(&done.stdout).into_owned(),
@@ -95,41 +97,43 @@ impl TestServer {
 
     /// Runs a command as the operator of the node.
     pub(super) fn run(&self, line: &str) -> CommandOutcome {
-        self.run_bare(&format!("{line} -e env"))
+        self.run_without_settings(&format!("{line} -e env"))
     }
 
     #[track_caller]
-    pub(super) fn ok(&self, line: &str) -> String {
+    pub(super) fn run_ok(&self, line: &str) -> String {
         self.run(line).assert_exit(0, "")
     }
 
     #[track_caller]
-    pub(super) fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.ok(&format!("{line} --json"))).expect("JSON")
+    pub(super) fn run_json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.run_ok(&format!("{line} --json"))).expect("JSON")
     }
 
     /// Sends a request as the administrator, and returns the response body.
     #[track_caller]
-    pub(super) fn ask(&self, method: &str, target: &str) -> String {
-        let answer = self.node.ask_as(&self.token, method, &format!("/nacos{target}"));
+    pub(super) fn send_admin_request(&self, method: &str, target: &str) -> String {
+        let answer = self
+            .node
+            .send_request_with_token(&self.token, method, &format!("/nacos{target}"));
         assert_eq!(answer.status, 200, "{target}: {}", answer.body);
         answer.body
     }
 
     /// Creates a user with one permission, and returns its token.
     pub(super) fn add_user(&self, name: &str, resource: &str, actions: &str) -> String {
-        self.ask(
+        self.send_admin_request(
             "POST",
             &format!("/v1/auth/users?username={name}&password={PASSWORD}"),
         );
-        self.ok(&format!("role add of-{name} {name}"));
-        self.ok(&format!("permission grant of-{name} {resource} {actions}"));
+        self.run_ok(&format!("role add of-{name} {name}"));
+        self.run_ok(&format!("permission grant of-{name} {resource} {actions}"));
         log_in(&self.node, name).expect("a token")
     }
 }
 
 fn log_in(node: &Node, user: &str) -> Option<String> {
-    let answer = node.ask(
+    let answer = node.send_request(
         "POST",
         &format!("/nacos/v3/auth/user/login?username={user}&password={PASSWORD}"),
     );

@@ -9,8 +9,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::{Node, output, output_of};
-use support::wait::until_blocking;
+use support::process::{Node, output, wait_for_output};
+use support::wait::wait_until_blocking;
 
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
@@ -39,14 +39,14 @@ const FILES: [(&str, &str); 7] = [
 ];
 
 /// A server, with the directory in which commands run.
-struct Site<'a> {
+struct ServerFixture<'a> {
     program: &'a Path,
     directory: TempDir,
     node: Node,
 }
 
-impl<'a> Site<'a> {
-    fn start(program: &'a Path, more: &str) -> Site<'a> {
+impl<'a> ServerFixture<'a> {
+    fn start(program: &'a Path, more: &str) -> ServerFixture<'a> {
         let (directory, http) = (TempDir::new().expect("a directory"), ports::free());
         let settings = format!(
             "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n{more}",
@@ -61,13 +61,13 @@ impl<'a> Site<'a> {
         command.env_clear().current_dir(directory.path());
         let node = Node::run(command, http, &directory.path().join("log"));
         node.wait_until_ready();
-        until_blocking("the highest feature level", || {
-            let metrics = node.ask("GET", "/metrics").body;
+        wait_until_blocking("the highest feature level", || {
+            let metrics = node.send_request("GET", "/metrics").body;
             let value = |name| metrics.lines().find_map(|line| line.strip_prefix(name));
             value("rnacos_feature_level ")
                 .is_some_and(|level| Some(level) == value("rnacos_feature_level_known "))
         });
-        Site {
+        ServerFixture {
             program,
             directory,
             node,
@@ -88,7 +88,7 @@ impl<'a> Site<'a> {
         command
             .args(line.split(' '))
             .stdin(input.map_or_else(Stdio::null, Stdio::from));
-        output_of(
+        wait_for_output(
             command
                 .stdout(Stdio::piped())
                 .stderr(Stdio::piped())
@@ -104,7 +104,7 @@ impl<'a> Site<'a> {
     }
 
     /// The command line of a case. Text after ` -- ` only distinguishes it from an otherwise identical case.
-    fn expand(&self, case: &str, other: &Site<'_>) -> String {
+    fn expand_case(&self, case: &str, other: &ServerFixture<'_>) -> String {
         let mut line = case.split(" -- ").next().unwrap_or_default().to_owned();
         if line.contains("$PROPOSAL") {
             let newest = self.ids("config proposals --json").into_iter().max();
@@ -114,7 +114,7 @@ impl<'a> Site<'a> {
             let oldest = self.ids("config history a.yaml -n prod --json").into_iter().min();
             line = line.replace("$VERSION", &oldest.expect("a version").to_string());
         }
-        line.replace("$OTHER", &format!("http://{}", other.node.http()))
+        line.replace("$OTHER", &format!("http://{}", other.node.http_address()))
             .replace("$ANN", &format!("--user ann --password {PASSWORD}"))
             .replace("$ADMIN", &format!("--user nacos --password {PASSWORD}"))
     }
@@ -122,14 +122,14 @@ impl<'a> Site<'a> {
 
 /// One line for each case: `CASE => EXIT_CODE SHAPE`.
 pub(super) fn run_cases(program: &Path, json: bool) -> String {
-    let site = Site::start(
+    let site = ServerFixture::start(
         program,
         &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"),
     );
-    let other = Site::start(program, "RNACOS_ENABLE_CONSOLE_AUTH=false\n");
+    let other = ServerFixture::start(program, "RNACOS_ENABLE_CONSOLE_AUTH=false\n");
     let flag = if json { " --json" } else { "" };
     let observe = |case: &str| {
-        let line = site.expand(case, &other);
+        let line = site.expand_case(case, &other);
         let (line, input) = line.split_at(line.find(" < ").unwrap_or(line.len()));
         let done = site.run(&format!("{line}{flag}{input}"));
         let code = done.status.code().expect("an exit code");
@@ -139,7 +139,7 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
         }
         format!(
             "{case}{flag} => {code} {}\n",
-            shape(&String::from_utf8_lossy(&done.stdout))
+            output_shape(&String::from_utf8_lossy(&done.stdout))
         )
     };
     let observed = CASES
@@ -154,7 +154,7 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
 
 /// Summarizes output as the fields of a JSON document, the columns of a table, the content of a config, or just the
 /// presence of text.
-fn shape(printed: &str) -> String {
+fn output_shape(printed: &str) -> String {
     let first = printed.lines().next().unwrap_or_default();
     if let Some(Ok(document)) = serde_json::Deserializer::from_str(printed)
         .into_iter::<Value>()
@@ -227,7 +227,7 @@ pub(super) fn help_of_all_commands(program: &Path) -> Vec<(String, String)> {
 }
 
 /// Returns the arguments in a help text that have a one-word default. Longer defaults are descriptions.
-pub(super) fn defaults(help: &str) -> Vec<(&str, &str)> {
+pub(super) fn parse_default_values(help: &str) -> Vec<(&str, &str)> {
     let (mut argument, mut found) = ("", Vec::new());
     let mut lines = help.lines().peekable();
     while let Some(line) = lines.next() {

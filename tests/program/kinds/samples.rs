@@ -14,7 +14,7 @@ pub(super) enum SampleRequest {
 
 /// How to check that an object exists.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) enum Probe {
+pub(super) enum ExistenceCheck {
     /// The response contains the object's name.
     Names(SampleRequest),
     /// The object's namespace has an object of its kind.
@@ -27,12 +27,13 @@ pub(super) enum Probe {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sample {
     pub(super) write: Option<SampleRequest>,
-    pub(super) probe: Probe,
+    pub(super) probe: ExistenceCheck,
     pub(super) remove: Option<SampleRequest>,
 }
 
-const SERVER: &str = r#"{"name": "NAME", "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}"#;
-const CARD: &str = r#"{"name": "NAME", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://agent.invalid/",
+const SAMPLE_MCP_SERVER: &str =
+    r#"{"name": "NAME", "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}"#;
+const SAMPLE_AGENT_CARD: &str = r#"{"name": "NAME", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://agent.invalid/",
     "preferredTransport": "JSONRPC"}"#;
 
 /// Every namespace has a config and a service named `base`, and the cluster a user and a role of that name.
@@ -42,12 +43,12 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
     use StoredKind as K;
     let http = |write, probe: &'static str, remove: &'static str| Sample {
         write: Some(Http(write)),
-        probe: if probe.is_empty() { Probe::Counted } else { Probe::Names(Http(probe)) },
+        probe: if probe.is_empty() { ExistenceCheck::Counted } else { ExistenceCheck::Names(Http(probe)) },
         remove: (!remove.is_empty()).then_some(Http(remove)),
     };
     let program = |write, input, probe, remove| Sample {
         write: Some(Program(write, input)),
-        probe: Probe::Names(Program(probe, "")),
+        probe: ExistenceCheck::Names(Program(probe, "")),
         remove: Some(Program(remove, "")),
     };
     match kind {
@@ -67,11 +68,11 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
             "DELETE /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",
         ),
         K::History => Sample {
-            probe: Probe::Names(Http("GET /v3/admin/cs/history/list?namespaceId=NS&groupName=g&dataId=base&pageNo=1&pageSize=9")),
+            probe: ExistenceCheck::Names(Http("GET /v3/admin/cs/history/list?namespaceId=NS&groupName=g&dataId=base&pageNo=1&pageSize=9")),
             ..Sample::default()
         },
-        K::McpServer => program("mcp put -n NS", SERVER, "mcp get NAME -n NS", "mcp rm NAME -n NS"),
-        K::Agent => program("agent put -n NS", CARD, "agent get NAME -n NS", "agent rm NAME -n NS"),
+        K::McpServer => program("mcp put -n NS", SAMPLE_MCP_SERVER, "mcp get NAME -n NS", "mcp rm NAME -n NS"),
+        K::Agent => program("agent put -n NS", SAMPLE_AGENT_CARD, "agent get NAME -n NS", "agent rm NAME -n NS"),
         K::Prompt => program("prompt put NAME -n NS", "NAME", "prompt get NAME -n NS", "prompt rm NAME -n NS"),
         K::Skill => program("skill push DIR -n NS", "", "skill ls -n NS", "skill rm NAME -n NS"),
         K::Service => http(
@@ -91,7 +92,7 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
         ),
         K::Proposal => Sample {
             write: Some(Program("config propose NAME -n NS -m NS-NAME", "text")),
-            probe: Probe::Counted,
+            probe: ExistenceCheck::Counted,
             remove: Some(Http("PUT /v3/console/rnacos/proposals?id=ID&action=withdraw")),
         },
         K::ApprovalRule => http(

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use domain::kinds::StoredKind;
 use serde_json::Value;
-use support::accounts::{PASSWORD, administrator, user};
+use support::accounts::{PASSWORD, admin_token, create_user};
 use support::test_server::TestServer;
 use tempfile::TempDir;
 
-use super::samples::{Probe, SampleRequest, sample};
+use super::samples::{ExistenceCheck, SampleRequest, sample};
 
-/// The version of the samples that [`Site::fill`] writes.
-pub(super) const FIRST: &str = "first";
+/// The version of the samples that [`SampleServer::create_samples`] writes.
+pub(super) const FIRST_SAMPLE_VERSION: &str = "first";
 
-pub(super) struct Site {
+pub(super) struct SampleServer {
     pub(super) door: TestServer,
     pub(super) folder: Arc<TempDir>,
     pub(super) admin: String,
@@ -39,20 +39,20 @@ impl SampleObject<'_> {
 /// The response to a request: `Ok` if it succeeded, `Err` if it was rejected.
 pub(super) type RequestResult = Result<String, String>;
 
-impl Site {
-    pub(super) async fn open() -> Site {
-        Site::open_in(Arc::new(tempfile::tempdir().expect("a folder")), &[]).await
+impl SampleServer {
+    pub(super) async fn open() -> SampleServer {
+        SampleServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a folder")), &[]).await
     }
 
-    pub(super) async fn open_in(folder: Arc<TempDir>, more: &[(&str, &str)]) -> Site {
+    pub(super) async fn start_in_directory(folder: Arc<TempDir>, more: &[(&str, &str)]) -> SampleServer {
         let settings = [
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
             ("RNACOS_NAMING_KEEP_EMPTY_SERVICES", "true"),
         ];
-        let door = TestServer::open_in(Arc::clone(&folder), &[&settings, more].concat()).await;
-        let admin = administrator(&door).await;
-        Site { door, folder, admin }
+        let door = TestServer::start_in_directory(Arc::clone(&folder), &[&settings, more].concat()).await;
+        let admin = admin_token(&door).await;
+        SampleServer { door, folder, admin }
     }
 
     pub(super) fn url(&self) -> String {
@@ -60,27 +60,27 @@ impl Site {
     }
 
     /// Creates a namespace with one object of each kind that a request can write.
-    pub(super) async fn fill(&self, namespace: &str) {
-        user(&self.door, &self.admin, "base", "other:*:*", "r").await;
+    pub(super) async fn create_samples(&self, namespace: &str) {
+        create_user(&self.door, &self.admin, "base", "other:*:*", "r").await;
         let config = format!("POST /v3/admin/cs/config?namespaceId={namespace}&groupName=g&dataId=base");
         self.add_namespace(namespace).await;
         for request in [
-            format!("{config}&content=old&srcUser=of-history-{FIRST}"),
+            format!("{config}&content=old&srcUser=of-history-{FIRST_SAMPLE_VERSION}"),
             format!("{config}&content=new"),
             format!(
                 "POST /v1/ns/instance?namespaceId={namespace}&serviceName=base&ip=10.0.0.1&port=80&ephemeral=false"
             ),
         ] {
-            self.http(&self.admin, &request, "").await.expect(&request);
+            self.send_http(&self.admin, &request, "").await.expect(&request);
         }
         for &kind in StoredKind::ALL {
             let thing = SampleObject {
                 kind,
                 namespace,
-                version: FIRST,
+                version: FIRST_SAMPLE_VERSION,
             };
             if let Some(write) = sample(kind).write {
-                self.ask(&self.admin, write, thing)
+                self.send_sample_request(&self.admin, write, thing)
                     .await
                     .unwrap_or_else(|why| panic!("{}: {why:?}", thing.name()));
             }
@@ -89,11 +89,13 @@ impl Site {
 
     pub(super) async fn add_namespace(&self, id: &str) {
         let request = format!("POST /v3/admin/core/namespace?namespaceId={id}&namespaceName={id}");
-        self.http(&self.admin, &request, "").await.expect("a namespace");
+        self.send_http(&self.admin, &request, "")
+            .await
+            .expect("a namespace");
     }
 
     /// Sends a request such as `GET /v1/…`, with a JSON body unless `body` is empty.
-    pub(super) async fn http(&self, token: &str, request: &str, body: &str) -> RequestResult {
+    pub(super) async fn send_http(&self, token: &str, request: &str, body: &str) -> RequestResult {
         let (method, target) = request.split_once(' ').expect("a method and a path");
         let kind = if body.is_empty() {
             ""
@@ -104,7 +106,7 @@ impl Site {
         let request = format!(
             "{method} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\n{kind}content-length: {length}\r\n\r\n{body}"
         );
-        let answer = self.door.raw(request).await;
+        let answer = self.door.send_raw(request).await;
         if answer.status == 200 {
             Ok(answer.body)
         } else {
@@ -112,17 +114,17 @@ impl Site {
         }
     }
 
-    /// Returns the `data` field that an administrator gets from an API v3 route.
-    pub(super) async fn data(&self, path: &str) -> Value {
+    /// Returns the `get_data` field that an administrator gets from an API v3 route.
+    pub(super) async fn get_data(&self, path: &str) -> Value {
         let answer = self
-            .http(&self.admin, &format!("GET {path}"), "")
+            .send_http(&self.admin, &format!("GET {path}"), "")
             .await
             .expect(path);
         serde_json::from_str::<Value>(&answer).expect("JSON")["data"].take()
     }
 
     /// Runs the program against this server. Other servers have the same administrator.
-    pub(super) fn program(&self, token: &str, arguments: &str, input: &str) -> RequestResult {
+    pub(super) fn run_cli(&self, token: &str, arguments: &str, input: &str) -> RequestResult {
         let mut file = tempfile::tempfile().expect("a file");
         file.write_all(input.as_bytes()).expect("room");
         file.rewind().expect("its beginning");
@@ -147,7 +149,7 @@ impl Site {
         }
     }
 
-    pub(super) async fn ask(
+    pub(super) async fn send_sample_request(
         &self,
         token: &str,
         ask: SampleRequest,
@@ -157,17 +159,17 @@ impl Site {
         let filled = |text: &str| text.replace("NAME", &name).replace("NS", thing.namespace);
         match ask {
             SampleRequest::Http(request) if request.contains("=ID") => {
-                let request = filled(request).replace("=ID", &format!("={}", self.number_of(thing).await));
-                self.http(token, &request, "").await
+                let request = filled(request).replace("=ID", &format!("={}", self.numeric_id(thing).await));
+                self.send_http(token, &request, "").await
             }
-            SampleRequest::Http(request) => self.http(token, &filled(request), "").await,
+            SampleRequest::Http(request) => self.send_http(token, &filled(request), "").await,
             SampleRequest::Program(arguments, input) => {
-                let folder = tempfile::tempdir().expect("a folder");
-                let skill = folder.path().join(&name);
+                let dir = tempfile::tempdir().expect("a folder");
+                let skill = dir.path().join(&name);
                 std::fs::create_dir(&skill).expect("a folder");
                 let text = format!("---\nname: {name}\ndescription: A sample\n---\nDo nothing.\n");
                 std::fs::write(skill.join("SKILL.md"), text).expect("a file");
-                self.program(
+                self.run_cli(
                     token,
                     &filled(arguments).replace("DIR", &skill.to_string_lossy()),
                     &filled(input),
@@ -177,13 +179,13 @@ impl Site {
     }
 
     /// The numeric ID of a webhook, a limit or a proposal.
-    async fn number_of(&self, thing: SampleObject<'_>) -> Value {
+    async fn numeric_id(&self, thing: SampleObject<'_>) -> Value {
         let (list, field) = match thing.kind {
             StoredKind::Webhook => ("/v3/console/rnacos/webhooks", "number"),
             StoredKind::ClientLimit => ("/v3/console/rnacos/limits", "number"),
             _ => ("/v3/console/rnacos/proposals", "id"),
         };
-        let list = self.data(list).await;
+        let list = self.get_data(list).await;
         let mut all = list.as_array().expect("a list").iter();
         all.find(|one| one.to_string().contains(&thing.name()))
             .expect("it is listed")[field]
@@ -193,18 +195,18 @@ impl Site {
     pub(super) async fn count(&self, kind: StoredKind, namespace: &str) -> usize {
         let path = format!("/v3/console/rnacos/namespaces/holdings?namespaceId={namespace}");
         let counts: std::collections::BTreeMap<StoredKind, usize> =
-            serde_json::from_value(self.data(&path).await).expect("counts");
+            serde_json::from_value(self.get_data(&path).await).expect("counts");
         counts[&kind]
     }
 
-    pub(super) async fn has(&self, thing: SampleObject<'_>) -> bool {
+    pub(super) async fn has_object(&self, thing: SampleObject<'_>) -> bool {
         match sample(thing.kind).probe {
-            Probe::Names(ask) => self
-                .ask(&self.admin, ask, thing)
+            ExistenceCheck::Names(ask) => self
+                .send_sample_request(&self.admin, ask, thing)
                 .await
                 .is_ok_and(|text| text.contains(&thing.name())),
-            Probe::Counted => self.count(thing.kind, thing.namespace).await > 0,
-            Probe::None => false,
+            ExistenceCheck::Counted => self.count(thing.kind, thing.namespace).await > 0,
+            ExistenceCheck::None => false,
         }
     }
 }

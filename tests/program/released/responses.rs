@@ -5,7 +5,7 @@ mod permissions;
 
 use serde_json::{Map, Value, json};
 
-use support::process::{Answer, Node};
+use support::process::{Node, ProcessResponse};
 
 /// Extracts the part of a body that is compared.
 type BodyExtractor = fn(&str) -> Value;
@@ -24,12 +24,12 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
     let mut token = String::new();
     if let Some(administrator) = stored.get("administrator") {
         token = permissions::login(node, &administrator[0]);
-        answers = permissions::answers(node, &token, &administrator[1]);
+        answers = permissions::collect_responses(node, &token, &administrator[1]);
         answers.insert("administrator".into(), administrator.clone());
     }
-    answers.extend(levels::answers(node, &token, stored));
+    answers.extend(levels::collect_responses(node, &token, stored));
     for RecordedRequest { name, target, keep } in recorded_requests() {
-        let answer = node.ask_as(&token, "GET", &target);
+        let answer = node.send_request_with_token(&token, "GET", &target);
         answers.insert(name, recorded_form(&answer, keep, "content-md5"));
     }
     assert!(
@@ -48,7 +48,7 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
 }
 
 /// Status, body and one header of a response, in the recorded format.
-fn recorded_form(answer: &Answer, keep: BodyExtractor, header: &str) -> Value {
+fn recorded_form(answer: &ProcessResponse, keep: BodyExtractor, header: &str) -> Value {
     let body = match answer.status {
         200 => keep(&answer.body),
         _ => answer.body.chars().take(100).collect::<String>().into(),
@@ -60,7 +60,7 @@ fn is_json_subset(old: &Value, new: &Value) -> bool {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => old
             .iter()
-            .all(|(name, old)| new.get(name).is_some_and(|new| field_within(name, old, new))),
+            .all(|(name, old)| new.get(name).is_some_and(|new| is_field_subset(name, old, new))),
         (Value::Array(old), Value::Array(new)) => {
             old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_json_subset(old, new))
         }
@@ -70,7 +70,7 @@ fn is_json_subset(old: &Value, new: &Value) -> bool {
 }
 
 /// Warnings are human-readable messages, which may change. Only their number is compared.
-fn field_within(name: &str, old: &Value, new: &Value) -> bool {
+fn is_field_subset(name: &str, old: &Value, new: &Value) -> bool {
     match (name, old, new) {
         ("warnings", Value::Array(old), Value::Array(new)) => old.len() == new.len(),
         _ => is_json_subset(old, new),
@@ -89,20 +89,20 @@ fn recorded_requests() -> Vec<RecordedRequest> {
             ask(
                 format!("config {namespace}/{number}"),
                 format!("/v1/cs/configs?tenant={namespace}&dataId=app-{number}.properties&group={group}"),
-                text,
+                body_as_string,
             );
         }
         ask(
             format!("count {namespace}"),
             format!("/v1/cs/configs?tenant={namespace}&search=blur&dataId=&group=&pageNo=1&pageSize=5"),
-            |body| parsed(body)["totalCount"].clone(),
+            |body| body_as_json(body)["totalCount"].clone(),
         );
     }
     for data_id in ["changed.yaml", "gone.json", "big.txt"] {
         ask(
             format!("config {data_id}"),
             format!("/v1/cs/configs?dataId={data_id}&group=G"),
-            text,
+            body_as_string,
         );
     }
     for data_id in ["changed.yaml", "gone.json"] {
@@ -111,48 +111,52 @@ fn recorded_requests() -> Vec<RecordedRequest> {
             format!("/v1/cs/history?search=accurate&dataId={data_id}&group=G&pageNo=1&pageSize=100"),
             |body| {
                 let row = |row: &Value| json!([row["opType"].as_str().map(str::trim), row["createdTime"]]);
-                each(&parsed(body)["pageItems"], row)
+                map_rows(&body_as_json(body)["pageItems"], row)
             },
         );
     }
     let changed = "/v1/cs/configs?dataId=changed.yaml&group=G";
-    ask("tag".into(), format!("{changed}&tag=blue"), text);
-    ask("beta".into(), format!("{changed}&beta=true"), parsed);
+    ask("tag".into(), format!("{changed}&tag=blue"), body_as_string);
+    ask("beta".into(), format!("{changed}&beta=true"), body_as_json);
     let detail = "/v1/cs/configs?dataId=app-1.properties&group=DEFAULT_GROUP&show=all";
-    ask("detail".into(), detail.into(), parsed);
+    ask("detail".into(), detail.into(), body_as_json);
     ask("namespaces".into(), "/v1/console/namespaces".into(), |body| {
         let row = |row: &Value| json!([row["namespace"], row["namespaceShowName"], row["configCount"]]);
-        sorted(each(&parsed(body)["data"], row))
+        sort_rows(map_rows(&body_as_json(body)["data"], row))
     });
     let service = "serviceName=db&groupName=infra";
-    ask("service".into(), format!("/v1/ns/service?{service}"), parsed);
+    ask(
+        "service".into(),
+        format!("/v1/ns/service?{service}"),
+        body_as_json,
+    );
     ask(
         "instances".into(),
         format!("/v1/ns/instance/list?{service}"),
         |body| {
             let fields = ["ip", "port", "weight", "clusterName", "metadata", "ephemeral"];
             let host = |host: &Value| fields.iter().map(|field| host[*field].clone()).collect();
-            sorted(each(&parsed(body)["hosts"], host))
+            sort_rows(map_rows(&body_as_json(body)["hosts"], host))
         },
     );
     questions
 }
 
-fn text(body: &str) -> Value {
+fn body_as_string(body: &str) -> Value {
     body.into()
 }
 
-fn parsed(body: &str) -> Value {
+fn body_as_json(body: &str) -> Value {
     serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body}"))
 }
 
-fn each(list: &Value, keep: impl Fn(&Value) -> Value) -> Value {
+fn map_rows(list: &Value, keep: impl Fn(&Value) -> Value) -> Value {
     let list = list.as_array().unwrap_or_else(|| panic!("no list: {list}"));
     list.iter().map(keep).collect()
 }
 
 /// Sorts rows by their first field, which is a unique name.
-fn sorted(mut rows: Value) -> Value {
+fn sort_rows(mut rows: Value) -> Value {
     if let Value::Array(rows) = &mut rows {
         rows.sort_by_key(|row| row[0].as_str().map(str::to_owned));
     }

@@ -21,7 +21,7 @@ fn translations() -> Vec<(String, String)> {
 }
 
 /// "The English text of this section is newer and takes precedence." A section with this line is not compared.
-const OUTDATED: &str = "> 本节的英文原文已更新，请以英文版为准。";
+const OUTDATED_NOTICE: &str = "> 本节的英文原文已更新，请以英文版为准。";
 
 #[test]
 fn chinese_pages_match_sources() {
@@ -33,12 +33,15 @@ fn chinese_pages_match_sources() {
         } else {
             String::new()
         };
-        wrong.extend(problems((&page, &chinese), (&source, &read(&source))));
+        wrong.extend(find_translation_problems(
+            (&page, &chinese),
+            (&source, &read(&source)),
+        ));
     }
     assert!(
         wrong.is_empty(),
         "\n\n{}\n\nIf you cannot write Chinese, put this line below the mark of such a section instead. It sends readers to \
-         the English page:\n    {OUTDATED}\nCheck with: cargo test --workspace --test project chinese\n",
+         the English page:\n    {OUTDATED_NOTICE}\nCheck with: cargo test --workspace --test project chinese\n",
         wrong.join("\n\n")
     );
 }
@@ -75,13 +78,16 @@ struct Section {
 }
 
 /// Compares a Chinese page with its source, each given as path and text. Each returned problem includes the fix.
-fn problems((page, chinese): (&str, &str), (source, english): (&str, &str)) -> Vec<String> {
-    static MARK: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
+fn find_translation_problems((page, chinese): (&str, &str), (source, english): (&str, &str)) -> Vec<String> {
+    static SOURCE_MARKER_REGEX: LazyLock<Regex> =
+        LazyLock::new(|| compile_regex(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
     let mut wrong = Vec::new();
     let mut untranslated = sections(english);
     for section in sections(chinese) {
         let place = format!("{page}:{}", section.line);
-        let mark = MARK.captures(&section.text).map(|found| found.extract::<3>());
+        let mark = SOURCE_MARKER_REGEX
+            .captures(&section.text)
+            .map(|found| found.extract::<3>());
         let index =
             mark.and_then(|(_, [_, anchor, _])| untranslated.iter().position(|it| it.anchor == anchor));
         let (Some((mark, [.., old_checksum])), Some(index)) = (mark, index) else {
@@ -92,7 +98,7 @@ fn problems((page, chinese): (&str, &str), (source, english): (&str, &str)) -> V
             continue;
         };
         let original = untranslated.remove(index);
-        if section.text.lines().any(|line| line == OUTDATED) {
+        if section.text.lines().any(|line| line == OUTDATED_NOTICE) {
             continue;
         }
         let (wanted, origin) = (
@@ -148,7 +154,7 @@ fn sections(page: &str) -> Vec<Section> {
 
 /// Builds the source marker of a section. Rewrapping a paragraph does not change the checksum.
 fn source_marker(source: &str, section: &Section) -> String {
-    let checksum = checksum(&in_one_line(&section.text));
+    let checksum = checksum(&join_lines(&section.text));
     format!("<!-- source: {source}#{} {checksum} -->", section.anchor)
 }
 
@@ -156,7 +162,7 @@ fn source_marker(source: &str, section: &Section) -> String {
 fn differences(english: &str, chinese: &str) -> String {
     let mut counts: BTreeMap<String, [usize; 2]> = BTreeMap::new();
     for (side, text) in [english, chinese].into_iter().enumerate() {
-        for fact in facts(text) {
+        for fact in preserved_tokens(text) {
             counts.entry(fact).or_default()[side] += 1;
         }
     }
@@ -168,32 +174,36 @@ fn differences(english: &str, chinese: &str) -> String {
 
 /// Extracts the tokens that a translation must preserve: code block lines without comments, inline code, settings, and
 /// numbers written in digits.
-fn facts(text: &str) -> Vec<String> {
-    static COMMENT: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^\s*|\s\s)(#|//) .*"));
-    static TARGET: LazyLock<Regex> = LazyLock::new(|| pattern(r"\]\([^)\s]*\)"));
-    static FACT: LazyLock<Regex> =
-        LazyLock::new(|| pattern(r"`[^`]+`|RNACOS_[A-Z0-9_]+|(?-u:\b)[0-9]+(,[0-9]{3})*(\.[0-9]+)*"));
+fn preserved_tokens(text: &str) -> Vec<String> {
+    static CODE_COMMENT_REGEX: LazyLock<Regex> = LazyLock::new(|| compile_regex(r"(^\s*|\s\s)(#|//) .*"));
+    static LINK_TARGET_REGEX: LazyLock<Regex> = LazyLock::new(|| compile_regex(r"\]\([^)\s]*\)"));
+    static PRESERVED_TOKEN_REGEX: LazyLock<Regex> =
+        LazyLock::new(|| compile_regex(r"`[^`]+`|RNACOS_[A-Z0-9_]+|(?-u:\b)[0-9]+(,[0-9]{3})*(\.[0-9]+)*"));
     let mut facts = Vec::new();
     for (index, part) in text.split("```").enumerate() {
         if index % 2 == 1 {
             let lines = part
                 .lines()
-                .map(|line| COMMENT.replace(line, "").trim_end().to_owned());
+                .map(|line| CODE_COMMENT_REGEX.replace(line, "").trim_end().to_owned());
             let block = lines.collect::<Vec<_>>().join("\n      ");
             facts.push(format!("code block {}, ```{}", index / 2 + 1, block.trim_end()));
         } else {
-            let prose = in_one_line(&TARGET.replace_all(part, "]"));
-            facts.extend(FACT.find_iter(&prose).map(|found| found.as_str().to_owned()));
+            let prose = join_lines(&LINK_TARGET_REGEX.replace_all(part, "]"));
+            facts.extend(
+                PRESERVED_TOKEN_REGEX
+                    .find_iter(&prose)
+                    .map(|found| found.as_str().to_owned()),
+            );
         }
     }
     facts
 }
 
-fn in_one_line(text: &str) -> String {
+fn join_lines(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn pattern(text: &str) -> Regex {
+fn compile_regex(text: &str) -> Regex {
     Regex::new(text).expect("a pattern")
 }
 
@@ -205,11 +215,13 @@ fn each_kind_of_difference_is_detected() {
     let chinese = format!(
         "# 启动\n{mark}\n用 `rnacos health` 等 30 秒，或设置 RNACOS_A。\n```sh\n# 首先\nrun 1  # 一次\n```\n"
     );
-    let check = |english: &str, chinese: &str| problems(("zh.md", chinese), ("en.md", english)).join("\n");
+    let check = |english: &str, chinese: &str| {
+        find_translation_problems(("zh.md", chinese), ("en.md", english)).join("\n")
+    };
     assert_eq!(check(english, &chinese), "");
     assert_eq!(check(&english.replace("for\n", "for "), &chinese), "");
 
-    for (old, new, said) in [
+    for (old, new, output) in [
         (
             "Wait",
             "Sleep",
@@ -223,9 +235,9 @@ fn each_kind_of_difference_is_detected() {
         ),
     ] {
         let found = check(&english.replace(old, new), &chinese);
-        assert!(found.contains(said), "{found}");
+        assert!(found.contains(output), "{found}");
     }
-    for (old, new, said) in [
+    for (old, new, output) in [
         ("30 秒", "20 秒", "1 in English, 0 in Chinese: 30"),
         ("RNACOS_A", "RNACOS_B", "0 in English, 1 in Chinese: RNACOS_B"),
         (
@@ -237,10 +249,13 @@ fn each_kind_of_difference_is_detected() {
         (&mark, "", "zh.md:1: this section has no mark"),
     ] {
         let found = check(english, &chinese.replace(old, new));
-        assert!(found.contains(said), "{found}");
+        assert!(found.contains(output), "{found}");
     }
     assert_eq!(
-        check(&english.replace("30", "20"), &format!("{chinese}{OUTDATED}\n")),
+        check(
+            &english.replace("30", "20"),
+            &format!("{chinese}{OUTDATED_NOTICE}\n")
+        ),
         ""
     );
 }

@@ -13,13 +13,13 @@ pub(super) fn fill_template(template: &str) -> String {
     let place = Regex::new(r"\{(\S+) (\w+)\}").expect("a pattern");
     let value = |found: &Captures<'_>| {
         let (_, [file, name]) = found.extract();
-        value_in(&read(format!("{file}.rs")), name)
+        find_constant_value(&read(format!("{file}.rs")), name)
             .unwrap_or_else(|| panic!("{file}.rs has no constant {name} that is a number, size or time"))
     };
     place.replace_all(template, value).into_owned()
 }
 
-fn value_in(source: &str, name: &str) -> Option<String> {
+fn find_constant_value(source: &str, name: &str) -> Option<String> {
     let definition = format!(r"const {name}: \w+ = ([^;]+);|(?m)^ +{name}: (.+),$");
     let definition = Regex::new(&definition).expect("a pattern");
     let (_, [expression]) = definition.captures(source)?.extract();
@@ -27,25 +27,25 @@ fn value_in(source: &str, name: &str) -> Option<String> {
         let (unit, count) = time.strip_suffix(')')?.split_once('(')?;
         let units = [("millis", 1), ("secs", 1_000), ("mins", 60_000)];
         let (_, unit_ms) = units.into_iter().find(|(name, _)| *name == unit)?;
-        return Some(time_text(number(count)? * unit_ms));
+        return Some(format_duration(evaluate_expression(count)? * unit_ms));
     }
-    let value = number(expression)?;
+    let value = evaluate_expression(expression)?;
     Some(if name.contains("_MS") {
-        time_text(value)
+        format_duration(value)
     } else if name.to_uppercase().contains("BYTES") || expression.contains("<<") {
-        with_unit(
+        format_with_unit(
             value,
             &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("bytes", 1)],
         )
     } else {
-        with_digit_grouping(value)
+        format_with_digit_grouping(value)
     })
 }
 
 /// Evaluates products and shifts. Returns `None` for any other expression, so that no value is guessed.
-fn number(expression: &str) -> Option<u64> {
+fn evaluate_expression(expression: &str) -> Option<u64> {
     if let Some((value, bits)) = expression.split_once(" << ") {
-        return Some(number(value)? << number(bits)?);
+        return Some(evaluate_expression(value)? << evaluate_expression(bits)?);
     }
     let factor = |factor: &str| match factor {
         "KIB" => Some(1 << 10),
@@ -56,26 +56,30 @@ fn number(expression: &str) -> Option<u64> {
     expression.split(" * ").map(factor).product()
 }
 
-fn time_text(time_ms: u64) -> String {
-    with_unit(
+fn format_duration(time_ms: u64) -> String {
+    format_with_unit(
         time_ms,
         &[("days", 86_400_000), ("min", 60_000), ("s", 1_000), ("ms", 1)],
     )
 }
 
 /// Uses the largest unit in which the value is a whole number.
-fn with_unit(value: u64, units: &[(&str, u64)]) -> String {
+fn format_with_unit(value: u64, units: &[(&str, u64)]) -> String {
     let (name, size) = units
         .iter()
         .find(|(_, size)| value.is_multiple_of(*size))
         .expect("a unit of 1");
-    format!("{} {name}", with_digit_grouping(value / size))
+    format!("{} {name}", format_with_digit_grouping(value / size))
 }
 
-fn with_digit_grouping(value: u64) -> String {
+fn format_with_digit_grouping(value: u64) -> String {
     match value {
         0..1_000 => value.to_string(),
-        _ => format!("{},{:03}", with_digit_grouping(value / 1_000), value % 1_000),
+        _ => format!(
+            "{},{:03}",
+            format_with_digit_grouping(value / 1_000),
+            value % 1_000
+        ),
     }
 }
 
@@ -94,6 +98,6 @@ fn values_are_formatted_with_units() {
         ("F", None),
         ("MAX", None),
     ] {
-        assert_eq!(value_in(source, name).as_deref(), value, "{name}");
+        assert_eq!(find_constant_value(source, name).as_deref(), value, "{name}");
     }
 }

@@ -4,16 +4,16 @@ const LIMITS: &str = "docs/reference/limits.md";
 
 /// Page, marker and template of each table.
 pub(super) const TABLES: &[(&str, &str, &str)] = &[
-    (LIMITS, "http-limits", HTTP),
-    (LIMITS, "grpc-limits", GRPC),
-    (LIMITS, "name-limits", NAMES),
-    (LIMITS, "internal-limits", INTERNAL),
-    ("docs/internals/peer-protocol.md", "lanes", LANES),
-    ("docs/internals/peer-protocol.md", "links", LINKS),
-    ("docs/guides/ai-registry.md", "ai-limits", AI),
+    (LIMITS, "http-limits", HTTP_LIMITS_TEMPLATE),
+    (LIMITS, "grpc-limits", GRPC_LIMITS_TEMPLATE),
+    (LIMITS, "name-limits", NAME_LIMITS_TEMPLATE),
+    (LIMITS, "internal-limits", INTERNAL_LIMITS_TEMPLATE),
+    ("docs/internals/peer-protocol.md", "lanes", LANE_LIMITS_TEMPLATE),
+    ("docs/internals/peer-protocol.md", "links", LINK_LIMITS_TEMPLATE),
+    ("docs/guides/ai-registry.md", "ai-limits", AI_LIMITS_TEMPLATE),
 ];
 
-const HTTP: &str = "\
+const HTTP_LIMITS_TEMPLATE: &str = "\
 | Item | Limit | When exceeded |
 |---|---|---|
 | config | `RNACOS_CONFIG_MAX_CONTENT`, at most {crates/engine/src/settings CONTENT_BYTES_MAX} | 400 |
@@ -36,7 +36,7 @@ const HTTP: &str = "\
 | memory for listeners | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; for one client 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | 503 after 1 to 3 s |
 ";
 
-const GRPC: &str = "\
+const GRPC_LIMITS_TEMPLATE: &str = "\
 | Item | Limit | When exceeded |
 |---|---|---|
 | connections | [memory budget](../operations/capacity.md#memory-budgets) or `RNACOS_GRPC_CONNECTIONS_MAX`, [a 10% reserve](../operations/overload.md#connections), and {crates/engine/src/listener peer_reserve} of other nodes | closed |
@@ -53,7 +53,7 @@ const GRPC: &str = "\
 | request before the connection setup | waits {src/grpc/session REGISTRATION_TIMEOUT} | error: not registered |
 ";
 
-const NAMES: &str = "\
+const NAME_LIMITS_TEMPLATE: &str = "\
 | Item | Limit |
 |---|---|
 | namespace ID | {crates/domain/src/model/validate NAMESPACE_ID_MAX} characters: letters, digits, `_`, `-` |
@@ -72,7 +72,7 @@ const NAMES: &str = "\
 | history | {src/server/tasks/retention HISTORY_RETENTION_MS}, and `RNACOS_CONFIG_HISTORY_MAX` entries of a config |
 ";
 
-const INTERNAL: &str = "\
+const INTERNAL_LIMITS_TEMPLATE: &str = "\
 | Log and state | Limit | When exceeded |
 |---|---|---|
 | operations in flight on a node | {crates/engine/src/consensus/pending OPERATIONS_MAX} and {crates/engine/src/consensus/pending PENDING_BYTES_MAX} | rejected `Overloaded` (503), nothing written |
@@ -102,7 +102,7 @@ const INTERNAL: &str = "\
 | clients of one address that are queried for their cached configs | {src/grpc/config_metrics CLIENTS_MAX}, {src/grpc/config_metrics RESPONSE_TIMEOUT} each, {src/grpc/config_metrics RESPONSES_BYTES_MAX} together | the others are omitted |
 ";
 
-const LANES: &str = "\
+const LANE_LIMITS_TEMPLATE: &str = "\
 | Lane | Traffic | Queue | Connected |
 |---|---|---|---|
 | control | heartbeats, votes, acknowledgements, ReadIndex, snapshot replies | {crates/engine/src/cluster/limits CONTROL_QUEUE_BYTES} | always |
@@ -110,14 +110,14 @@ const LANES: &str = "\
 | bulk | snapshot chunks | {crates/engine/src/cluster/limits BULK_QUEUE_BYTES} | on demand; closed after {crates/engine/src/cluster/limits LANE_IDLE_TIMEOUT} without a message |
 ";
 
-const LINKS: &str = "\
+const LINK_LIMITS_TEMPLATE: &str = "\
 | Link | Traffic | Queue | When the queue is full |
 |---|---|---|---|
 | `Distro` | records | {crates/engine/src/cluster/limits DISTRO_QUEUE_BYTES} | the sender restarts the link from what the peer has confirmed |
 | `Forward` | clients' requests for the responsible node | {crates/engine/src/cluster/limits FORWARD_QUEUE_BYTES} | the receiving node handles the request itself |
 ";
 
-const AI: &str = "\
+const AI_LIMITS_TEMPLATE: &str = "\
 | Item | Limit |
 |---|---|
 | tools of a version | {crates/domain/src/model/validate CONTENT_MAX} |

@@ -8,38 +8,38 @@ use std::sync::RwLock;
 use sha2::{Digest, Sha256};
 
 /// Directories that tools generate. They are not part of the repository.
-const GENERATED: [&str; 4] = [".git", "target", "node_modules", "nacos_db"];
+const GENERATED_DIRS: [&str; 4] = [".git", "target", "node_modules", "nacos_db"];
 
 /// With `REWRITE=1`, one test writes pages while others read them. This lock prevents partial reads.
-static FILES: RwLock<()> = RwLock::new(());
+static FILES_LOCK: RwLock<()> = RwLock::new(());
 
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 pub(crate) fn read(file: impl AsRef<Path>) -> String {
-    let (file, _reading) = (file.as_ref(), FILES.read());
+    let (file, _reading) = (file.as_ref(), FILES_LOCK.read());
     fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 pub(crate) fn write(file: &str, text: &str) {
-    let _writing = FILES.write();
+    let _writing = FILES_LOCK.write();
     fs::write(root().join(file), text).unwrap_or_else(|error| panic!("{file}: {error}"));
 }
 
 /// All text files of the repository with their contents. Paths are relative to the repository root.
 pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {
-    let _reading = FILES.read();
+    let _reading = FILES_LOCK.read();
     let mut files = BTreeMap::new();
-    let mut folders = vec![PathBuf::new()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(root().join(&folder)).expect("a folder") {
+    let mut dirs = vec![PathBuf::new()];
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(root().join(&dir)).expect("a folder") {
             let entry = entry.expect("an entry");
-            let (path, kind) = (folder.join(entry.file_name()), entry.file_type().expect("a type"));
-            if GENERATED.iter().any(|name| entry.file_name() == *name) {
+            let (path, kind) = (dir.join(entry.file_name()), entry.file_type().expect("a type"));
+            if GENERATED_DIRS.iter().any(|name| entry.file_name() == *name) {
                 continue;
             } else if kind.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else if kind.is_file()
                 && let Ok(text) = String::from_utf8(fs::read(entry.path()).expect("a file"))
             {

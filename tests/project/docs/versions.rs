@@ -15,12 +15,16 @@ const RELEASES: [(&str, &str); 4] = [
     ("0.4", "f9e5643"),
 ];
 
-const CURRENT: &str = env!("CARGO_PKG_VERSION");
+const CURRENT_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 #[test]
 fn changelog_has_heading_for_each_version() {
     let changelog = read("CHANGELOG.md");
-    for version in RELEASES.map(|(version, _)| version).into_iter().chain([CURRENT]) {
+    for version in RELEASES
+        .map(|(version, _)| version)
+        .into_iter()
+        .chain([CURRENT_VERSION])
+    {
         assert!(
             headings(&changelog).any(|it| it == version),
             "no heading {version}"
@@ -64,7 +68,7 @@ fn each_setting_states_version_that_added_it() {
         let first = flags.iter().find(|(_, flags)| flags.contains(&flag));
         assert_eq!(
             setting.since,
-            first.map_or(CURRENT, |(version, _)| version),
+            first.map_or(CURRENT_VERSION, |(version, _)| version),
             "{}",
             setting.name
         );
@@ -75,6 +79,6 @@ fn each_setting_states_version_that_added_it() {
 fn console_version_matches_server() {
     for file in ["console/package.json", "console/package-lock.json"] {
         let package: Value = serde_json::from_str(&read(file)).expect("JSON");
-        assert_eq!(package["version"], CURRENT, "{file}");
+        assert_eq!(package["version"], CURRENT_VERSION, "{file}");
     }
 }

@@ -8,7 +8,7 @@ use rnacos::http::openapi::{self, Operation, Presence, Response};
 use rnacos::http::table;
 use serde_json::{Value, json};
 use support::test_server::{HttpResponse, read_response};
-use support::wait::until;
+use support::wait::wait_until;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
@@ -61,7 +61,7 @@ impl CheckedApi {
         let (own, params) = (find(id), pairs(params));
         self.check_request(own, &params, &body);
         self.probe_parameters(own, &params, &body).await;
-        let response = until(id, async || {
+        let response = wait_until(id, async || {
             let response = self.send(own, &params, &body).await;
             if response.status == 503 {
                 Err(response)
@@ -79,7 +79,7 @@ impl CheckedApi {
 
     /// Repeats a call until its response contains data.
     pub(super) async fn call_until_data(&mut self, id: &str, params: &str) -> Value {
-        until(id, async || Some(self.call(id, params).await).filter(has_data)).await
+        wait_until(id, async || Some(self.call(id, params).await).filter(has_data)).await
     }
 
     /// Calls an operation, which must fail with this status.

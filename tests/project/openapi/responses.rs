@@ -3,12 +3,12 @@
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::json;
-use support::accounts::{self, PASSWORD, administrator};
+use support::accounts::{self, PASSWORD, admin_token};
 use support::cluster::{Cluster, small_log_tuning};
 use support::grpc_node::Client;
-use support::provider::{CALLBACK, CLIENT, MockProvider, SECRET};
+use support::provider::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::TestServer;
-use support::wait::until;
+use support::wait::wait_until;
 
 use super::checked_api::CheckedApi;
 
@@ -30,14 +30,14 @@ async fn responses_and_parameters_match_document() {
         ("RNACOS_DNS_PORT", &dns_port.to_string()),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
-        ("RNACOS_OIDC_CLIENT_ID", CLIENT),
-        ("RNACOS_OIDC_CLIENT_SECRET", SECRET),
-        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK),
+        ("RNACOS_OIDC_CLIENT_ID", CLIENT_ID),
+        ("RNACOS_OIDC_CLIENT_SECRET", CLIENT_SECRET),
+        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
     ])
     .await;
     let remote = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let admin = administrator(&server).await;
-    accounts::user(&server, &admin, "ann", "public:*:*", "rw").await;
+    let admin = admin_token(&server).await;
+    accounts::create_user(&server, &admin, "ann", "public:*:*", "rw").await;
     let mut api = CheckedApi::new(server.address());
     api.fail("listUsers", "", 403).await;
     log_in(&mut api, "nacos").await;
@@ -61,14 +61,14 @@ async fn responses_and_parameters_match_document() {
 }
 
 async fn log_in(api: &mut CheckedApi, user: &str) {
-    let grant = api.call("login", &accounts::login(user)).await;
+    let grant = api.call("login", &accounts::login_form(user)).await;
     let token = grant["accessToken"].as_str().expect("a token");
     api.headers = format!("authorization: Bearer {token}\r\n");
 }
 
 /// Connects a client that listens to a config, and both provides and calls a service.
 async fn application(server: &TestServer) -> Client {
-    let mut client = Client::at(server.grpc_address()).await;
+    let mut client = Client::connect_to_address(server.grpc_address()).await;
     let register = InstanceRequest {
         group_name: "g".into(),
         service_name: "shop".into(),
@@ -96,9 +96,9 @@ async fn application(server: &TestServer) -> Client {
         ..ConfigBatchListenRequest::default()
     };
     for response in [
-        client.ask(&register).await,
-        client.ask(&subscribe).await,
-        client.ask(&listen).await,
+        client.send_request(&register).await,
+        client.send_request(&subscribe).await,
+        client.send_request(&listen).await,
     ] {
         assert_eq!(response.body["resultCode"], 200, "{}", response.body);
     }
@@ -319,7 +319,7 @@ async fn imports(api: &mut CheckedApi, remote: &TestServer) {
         remote.address()
     );
     api.call("startImportJob", &source).await;
-    until("the import has ended", async || {
+    wait_until("the import has ended", async || {
         api.call("getImportJob", "").await["state"] != "running"
     })
     .await;
@@ -401,14 +401,14 @@ async fn access(api: &mut CheckedApi) {
 
 /// Uses a cluster without DNS and without logins, whose responses have other fields.
 async fn membership(api: &mut CheckedApi) {
-    let cluster = Cluster::of(2, small_log_tuning()).await;
-    (api.server, api.headers) = (cluster.http()[0], String::new());
+    let cluster = Cluster::start_with_voters(2, small_log_tuning()).await;
+    (api.server, api.headers) = (cluster.http_addresses()[0], String::new());
     api.call("getServiceDnsName", "serviceName=shop").await;
     api.call("getSession", "").await;
     api.call("getScheduledBackups", "").await;
     api.call("listMembers", "").await;
     api.call("transferLeadership", "node=2").await;
-    api.server = cluster.http()[1];
+    api.server = cluster.http_addresses()[1];
     api.call("removeMember", "node=1").await;
     cluster.stop().await;
 }

@@ -12,10 +12,10 @@ const HTTP_CYCLE_MAX: usize = 4;
 const SERVICE_CYCLE_MAX: usize = 10;
 
 /// The submodules of `src/service` that all others may use, in addition to `base`.
-const SERVICE_BASE: &[&str] = &["metrics", "peer_queries", "search"];
+const SHARED_SERVICE_MODULES: &[&str] = &["metrics", "peer_queries", "search"];
 
 /// Source code by module name.
-type Code = BTreeMap<String, String>;
+type SourceByModule = BTreeMap<String, String>;
 /// Imported modules by module name.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
@@ -42,9 +42,9 @@ fn service_submodules_depend_only_on_lower_layers() {
         let file = Some(path.join("::")).filter(|file| position(file).is_some());
         file.or(path.first().map(|name| (*name).to_owned()))
     };
-    let is_shared = |topic: &str| topic.starts_with("base") || SERVICE_BASE.contains(&topic);
+    let is_shared = |topic: &str| topic.starts_with("base") || SHARED_SERVICE_MODULES.contains(&topic);
     let mut wrong = Vec::new();
-    for (module, imported) in imports_below("src/service") {
+    for (module, imported) in build_import_graph("src/service") {
         let Some(topic) = topic_of(&module) else { continue };
         let Some(row) = position(&topic) else {
             wrong.push(format!("`service::{topic}` has no row in tidy/layers.txt"));
@@ -66,9 +66,9 @@ fn service_submodules_depend_only_on_lower_layers() {
 /// Builds the import graph of a directory. A file imports another one if a path in it, in `use` or elsewhere, starts
 /// with `crate::`, `super::`, `self::` or the name of a child module and resolves to the other file or an item in it.
 /// `mod` lines, visibilities (`pub(in …)`), comments and tests are ignored.
-fn imports_below(folder: &str) -> Imports {
-    let files = rust_files(folder).into_iter().filter(|file| !is_test(file));
-    let code: Code = files
+fn build_import_graph(dir: &str) -> Imports {
+    let files = rust_files(dir).into_iter().filter(|file| !is_test(file));
+    let code: SourceByModule = files
         .map(|file| {
             let lines = production_lines(&file).into_iter().map(|(_, line)| line);
             let lines = lines.map(|line| line.split("//").next().unwrap_or_default().to_owned());
@@ -78,12 +78,12 @@ fn imports_below(folder: &str) -> Imports {
         })
         .collect();
     code.keys()
-        .map(|module| (module.clone(), imported(module, &code)))
+        .map(|module| (module.clone(), imported_modules(module, &code)))
         .collect()
 }
 
-fn check_cycles(folder: &str, files_max: usize) {
-    let imports = imports_below(folder);
+fn check_cycles(dir: &str, files_max: usize) {
+    let imports = build_import_graph(dir);
     let reached: Imports = imports
         .keys()
         .map(|module| (module.clone(), reachable_modules(module, &imports)))
@@ -100,7 +100,7 @@ fn check_cycles(folder: &str, files_max: usize) {
     );
 }
 
-fn imported(module: &str, code: &Code) -> BTreeSet<String> {
+fn imported_modules(module: &str, code: &SourceByModule) -> BTreeSet<String> {
     let (text, mut found) = (&code[module], BTreeSet::new());
     for (end, _) in text.match_indices("::") {
         let before = text[..end].trim_end_matches(is_identifier_char);
@@ -122,7 +122,12 @@ fn is_identifier_char(c: char) -> bool {
 
 /// Resolves a path, which may branch in braces, and adds its innermost modules to `found`. `at` is the module in which
 /// the path starts. Returns the text after the path.
-fn resolve_path<'a>(path: &'a str, mut at: String, code: &Code, found: &mut BTreeSet<String>) -> &'a str {
+fn resolve_path<'a>(
+    path: &'a str,
+    mut at: String,
+    code: &SourceByModule,
+    found: &mut BTreeSet<String>,
+) -> &'a str {
     let (name, rest) = path.split_at(path.find(|c| !is_identifier_char(c)).unwrap_or(path.len()));
     let child = format!("{at}::{name}");
     match name {

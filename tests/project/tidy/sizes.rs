@@ -11,7 +11,7 @@ const METHODS_MAX: usize = 40;
 
 /// Plain data structs that may have more fields: requests, serialized responses and counters. An API dictates their
 /// fields.
-const PLAIN_DATA: &[&str] = &[
+const PLAIN_DATA_STRUCTS: &[&str] = &[
     "src/service/cluster/members.rs: MemberState",
     "src/service/config/request.rs: NewConfig",
     "src/service/follow.rs: Status",
@@ -24,14 +24,14 @@ const PLAIN_DATA: &[&str] = &[
 #[test]
 fn structs_with_behaviour_have_few_fields() {
     let is_field = |line: &&String| line.starts_with(|c: char| c.is_ascii_lowercase()) && line.contains(':');
-    let mut large: Vec<String> = blocks("struct")
+    let mut large: Vec<String> = find_blocks("struct")
         .iter()
         .filter(|block| block.lines.iter().filter(is_field).count() > FIELDS_MAX)
         .map(|block| format!("{}: {}", block.file, block.name))
         .collect();
     large.sort();
     assert_eq!(
-        large, PLAIN_DATA,
+        large, PLAIN_DATA_STRUCTS,
         "only plain data may have more than {FIELDS_MAX} fields; group the fields of other structs by topic"
     );
 }
@@ -42,7 +42,7 @@ fn structs_with_behaviour_have_few_fields() {
 fn types_have_few_public_methods() {
     let is_method = |line: &&String| line.starts_with("pub ") && line.contains(" fn ");
     let mut methods: BTreeMap<String, usize> = BTreeMap::new();
-    for block in blocks("impl") {
+    for block in find_blocks("impl") {
         *methods.entry(block.name).or_default() += block.lines.iter().filter(is_method).count();
     }
     assert!(
@@ -66,7 +66,7 @@ struct Block {
 }
 
 /// All blocks with this keyword, except in tests. This relies on the formatting of rustfmt.
-fn blocks(keyword: &str) -> Vec<Block> {
+fn find_blocks(keyword: &str) -> Vec<Block> {
     let mut found = Vec::new();
     for file in rust_files("src/service")
         .into_iter()
@@ -75,7 +75,7 @@ fn blocks(keyword: &str) -> Vec<Block> {
         let text = read(&file);
         let mut lines = text.lines();
         while let Some(line) = lines.next() {
-            let Some(name) = name_after(keyword, line) else {
+            let Some(name) = block_name(keyword, line) else {
                 continue;
             };
             let inside = lines.by_ref().take_while(|line| *line != "}");
@@ -93,7 +93,7 @@ fn blocks(keyword: &str) -> Vec<Block> {
 }
 
 /// The name in the first line of a block; `None` for any other line.
-fn name_after<'a>(keyword: &str, line: &'a str) -> Option<&'a str> {
+fn block_name<'a>(keyword: &str, line: &'a str) -> Option<&'a str> {
     let (before, rest) = line.split_once(keyword)?;
     let is_top =
         before.is_empty() || before == "pub " || before.starts_with("pub(") && before.ends_with(") ");

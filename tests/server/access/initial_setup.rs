@@ -22,7 +22,7 @@ async fn configured_password_protects_admin_routes_from_first_request() {
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let door = TestServer::open(&settings).await;
+    let server = TestServer::open(&settings).await;
     let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
     let mut open = Vec::new();
     for route in ROUTES.iter().filter(|route| is_administration(route)) {
@@ -31,16 +31,16 @@ async fn configured_password_protects_admin_routes_from_first_request() {
             route.path.replace("{key}", "dev%23%23g%40%40s"),
         );
         let request = format!("{verb} /nacos{path}?{about} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-        let answer = door.raw(request).await;
+        let answer = server.send_raw(request).await;
         if answer.status != 503 || !answer.body.contains("users are not loaded yet") {
             open.push(format!("{verb} {path}: {} {}", answer.status, answer.body));
         }
     }
     assert!(open.is_empty(), "{open:#?}");
     // Applications continue to work without credentials.
-    let config = door
+    let config = server
         .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
         .await;
     assert_eq!(config.body, "true");
-    door.close().await;
+    server.close().await;
 }

@@ -5,22 +5,23 @@ use std::sync::Arc;
 use domain::access::{Claims, TokenKeys};
 use serde_json::Value;
 
-use support::accounts::{PASSWORD, administrator, login, server_with_auth, token, user};
+use support::accounts::{PASSWORD, admin_token, create_user, login_form, server_with_auth, token};
 use support::test_server::{HttpResponse, TestServer};
-use support::wait::until;
+use support::wait::wait_until;
 
 /// Token signing secret, in Base64.
-const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
-const SESSION: &str = "/nacos/v3/console/rnacos/session";
+const TOKEN_SIGNING_SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
+const SESSION_PATH: &str = "/nacos/v3/console/rnacos/session";
 
 /// Sends a request as the console does.
-async fn ask(door: &TestServer, request: &str, cookie: &str, form: &str) -> HttpResponse {
+async fn send_console_request(server: &TestServer, request: &str, cookie: &str, form: &str) -> HttpResponse {
     let length = form.len();
-    door.raw(format!(
-        "{request} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookie}\r\n\
+    server
+        .send_raw(format!(
+            "{request} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookie}\r\n\
          content-type: application/x-www-form-urlencoded\r\ncontent-length: {length}\r\n\r\n{form}"
-    ))
-    .await
+        ))
+        .await
 }
 
 /// The cookie that a response sets, as `name=token`.
@@ -30,13 +31,14 @@ fn cookie(answer: &HttpResponse) -> Option<String> {
 }
 
 /// Logs in, and returns a cookie for this session that expires in a minute.
-async fn expiring_session_cookie(door: &TestServer) -> String {
-    let answer = ask(door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
+async fn expiring_session_cookie(server: &TestServer) -> String {
+    let answer =
+        send_console_request(server, "POST /nacos/v3/auth/user/login", "", &login_form("nacos")).await;
     let new = cookie(&answer).expect("a cookie");
     let (name, token) = new.split_once('=').expect("a name");
-    let keys = TokenKeys::parse(SECRET).expect("a secret");
+    let keys = TokenKeys::parse(TOKEN_SIGNING_SECRET).expect("a secret");
     let now_s = std::time::UNIX_EPOCH.elapsed().expect("a date").as_secs();
-    let claims = keys.read(token, now_s).expect("a token");
+    let claims = keys.verify_token(token, now_s).expect("a token");
     let old = keys.sign(&Claims {
         expires_s: now_s + 60,
         ..claims
@@ -48,43 +50,63 @@ async fn expiring_session_cookie(door: &TestServer) -> String {
 async fn console_session_is_renewed_while_in_use() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-        ("RNACOS_TOKEN_SECRET_KEY", SECRET),
+        ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
     ];
-    let door = TestServer::open(&settings).await;
-    administrator(&door).await;
-    let (used, open) = (format!("GET {SESSION}?active=true"), format!("GET {SESSION}"));
-    let old = expiring_session_cookie(&door).await;
-    assert_eq!(cookie(&ask(&door, &open, &old, "").await), None, "nobody uses it");
-    let answer = ask(&door, &used, &old, "").await;
+    let server = TestServer::open(&settings).await;
+    admin_token(&server).await;
+    let (used, open) = (
+        format!("GET {SESSION_PATH}?active=true"),
+        format!("GET {SESSION_PATH}"),
+    );
+    let old = expiring_session_cookie(&server).await;
+    assert_eq!(
+        cookie(&send_console_request(&server, &open, &old, "").await),
+        None,
+        "nobody uses it"
+    );
+    let answer = send_console_request(&server, &used, &old, "").await;
     let new = cookie(&answer).expect("a new cookie");
     assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
-    let answer = ask(&door, &used, &new, "").await;
+    let answer = send_console_request(&server, &used, &new, "").await;
     assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
     assert_eq!(cookie(&answer), None, "it is new");
 
-    ask(&door, &format!("DELETE {SESSION}"), &new, "").await;
-    assert_eq!(cookie(&ask(&door, &used, &old, "").await), None, "logged out");
+    send_console_request(&server, &format!("DELETE {SESSION_PATH}"), &new, "").await;
+    assert_eq!(
+        cookie(&send_console_request(&server, &used, &old, "").await),
+        None,
+        "logged out"
+    );
 
-    let (old, admin) = (expiring_session_cookie(&door).await, token(&door, "nacos").await);
+    let (old, admin) = (
+        expiring_session_cookie(&server).await,
+        token(&server, "nacos").await,
+    );
     let change = "username=nacos&newPassword=battery%20staple&keepTokens=true";
     let request = format!("PUT /nacos/v3/auth/user?{change}&accessToken={admin}");
-    assert_eq!(ask(&door, &request, "", "").await.status, 200);
-    let answer = ask(&door, &used, &old, "").await;
+    assert_eq!(send_console_request(&server, &request, "", "").await.status, 200);
+    let answer = send_console_request(&server, &used, &old, "").await;
     assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
     assert_eq!(cookie(&answer), None, "the password is another one");
-    door.close().await;
+    server.close().await;
 }
 
 /// A person who finds an unattended console must not be able to take over the account. Scripts have already proven that
 /// they know the password or have a token.
 #[tokio::test(flavor = "multi_thread")]
 async fn console_password_change_requires_old_password() {
-    let door = server_with_auth().await;
-    let answer = ask(&door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
+    let server = server_with_auth().await;
+    let answer = send_console_request(
+        &server,
+        "POST /nacos/v3/auth/user/login",
+        "",
+        &login_form("nacos"),
+    )
+    .await;
     let session = cookie(&answer).expect("a cookie");
     let change = async |old: &str| {
         let form = format!("username=nacos&newPassword=battery%20staple&keepTokens=true{old}");
-        let answer = ask(&door, "PUT /nacos/v3/auth/user", &session, &form).await;
+        let answer = send_console_request(&server, "PUT /nacos/v3/auth/user", &session, &form).await;
         (answer.status, answer.body)
     };
     let (status, body) = change("").await;
@@ -98,13 +120,17 @@ async fn console_password_change_requires_old_password() {
     assert_eq!(change(&right).await.0, 200);
 
     let user = "username=nacos&password=battery%20staple";
-    let answer = door.post("/nacos/v1/auth/login", user).await;
+    let answer = server.post("/nacos/v1/auth/login", user).await;
     let body: serde_json::Value = serde_json::from_str(&answer.body).expect("a welcome");
     let token = body["accessToken"].as_str().expect("a token");
     let back =
         format!("PUT /nacos/v3/auth/user?username=nacos&newPassword=correct%20horse&accessToken={token}");
-    assert_eq!(ask(&door, &back, "", "").await.status, 200, "a script");
-    door.close().await;
+    assert_eq!(
+        send_console_request(&server, &back, "", "").await.status,
+        200,
+        "a script"
+    );
+    server.close().await;
 }
 
 /// Behind a load balancer, a browser can reach any node.
@@ -112,7 +138,7 @@ async fn console_password_change_requires_old_password() {
 async fn ended_session_is_not_renewed_by_any_node() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-        ("RNACOS_TOKEN_SECRET_KEY", SECRET),
+        ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
     ];
     let first = TestServer::open(&settings).await;
     let address = first.grpc_address().to_string();
@@ -120,27 +146,27 @@ async fn ended_session_is_not_renewed_by_any_node() {
         ("RNACOS_RAFT_NODE_ID", "2"),
         ("RNACOS_RAFT_JOIN_ADDR", address.as_str()),
     ];
-    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
     let settings = [&settings[..], &joining].concat();
-    let second = TestServer::open_in(Arc::clone(&folder), &settings).await;
-    let used = format!("GET {SESSION}?active=true");
-    let is_renewed = async |door: &TestServer, session: &str| {
-        let answer = ask(door, &used, session, "").await;
+    let second = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
+    let used = format!("GET {SESSION_PATH}?active=true");
+    let is_renewed = async |server: &TestServer, session: &str| {
+        let answer = send_console_request(server, &used, session, "").await;
         assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
         cookie(&answer).is_some()
     };
-    administrator(&first).await;
-    administrator(&second).await;
+    admin_token(&first).await;
+    admin_token(&second).await;
     let session = expiring_session_cookie(&first).await;
     assert!(is_renewed(&first, &session).await && is_renewed(&second, &session).await);
-    ask(&second, &format!("DELETE {SESSION}"), &session, "").await;
+    send_console_request(&second, &format!("DELETE {SESSION_PATH}"), &session, "").await;
     assert!(!is_renewed(&second, &session).await && !is_renewed(&first, &session).await);
 
     // A restarted node learns about the logout from the other nodes.
     second.close().await;
-    let second = TestServer::open_in(folder, &settings).await;
-    administrator(&second).await;
-    until("it learns of the end", async || {
+    let second = TestServer::start_in_directory(dir, &settings).await;
+    admin_token(&second).await;
+    wait_until("it learns of the end", async || {
         !is_renewed(&second, &session).await
     })
     .await;
@@ -150,13 +176,14 @@ async fn ended_session_is_not_renewed_by_any_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn session_reports_user_permissions() {
-    let door = server_with_auth().await;
-    let admin = token(&door, "nacos").await;
-    user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let server = server_with_auth().await;
+    let admin = token(&server, "nacos").await;
+    create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let session = async |name: &str| {
-        let answer = ask(&door, "POST /nacos/v3/auth/user/login", "", &login(name)).await;
+        let answer =
+            send_console_request(&server, "POST /nacos/v3/auth/user/login", "", &login_form(name)).await;
         let cookie = cookie(&answer).expect("a cookie");
-        let answer = ask(&door, &format!("GET {SESSION}"), &cookie, "").await;
+        let answer = send_console_request(&server, &format!("GET {SESSION_PATH}"), &cookie, "").await;
         let body: Value = serde_json::from_str(&answer.body).expect("JSON");
         body["data"].clone()
     };
@@ -167,5 +194,5 @@ async fn session_reports_user_permissions() {
     let admin = session("nacos").await;
     assert_eq!(admin["permissions"], Value::Null, "everything");
     assert_eq!(admin["healthChecks"], "off");
-    door.close().await;
+    server.close().await;
 }

@@ -1,9 +1,9 @@
 //! Invalid requests below `/v1/auth` and `/v3/auth`.
 
-use super::cases::{Case, Row, case};
+use super::cases::{Case, RouteCases, case};
 
 /// Builds a case for a missing parameter, with the error message of the route's API version.
-fn missing(path: &str, input: &str, name: &str, kind: &str) -> Case {
+fn missing_param_case(path: &str, input: &str, name: &str, kind: &str) -> Case {
     if path.starts_with("/v1/") {
         let text = format!(
             "Required request parameter &#39;{name}&#39; for method parameter type {kind} is not present"
@@ -45,7 +45,7 @@ const ROUTES: &[(&str, &str, &[&str])] = &[
 ];
 
 /// List routes, which require pagination parameters.
-const LISTS: &[&str] = &[
+const LIST_ROUTES: &[&str] = &[
     "/v1/auth",
     "/v1/auth/users",
     "/v1/auth/roles",
@@ -56,11 +56,11 @@ const LISTS: &[&str] = &[
     "/v3/console/rnacos/access/users",
 ];
 
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn access_route_cases() -> Vec<RouteCases> {
     let no_provider = || case("code=x&state=x", 404, "no identity provider is configured");
     let no_number = |input| case(input, 500, "\"code\":30000");
     let mut rows = vec![
-        Row {
+        RouteCases {
             verb: "GET",
             path: "/v3/console/rnacos/audit",
             reads: true,
@@ -70,7 +70,7 @@ pub(crate) fn rows() -> Vec<Row> {
                 no_number("fromMs=today"),
             ],
         },
-        Row {
+        RouteCases {
             verb: "GET",
             path: "/v3/console/rnacos/audit/export",
             reads: true,
@@ -82,7 +82,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "PUT",
             "/v3/console/rnacos/access/required",
             vec![
-                missing("/v3/", "", "required", "String"),
+                missing_param_case("/v3/", "", "required", "String"),
                 no_number("required=maybe"),
             ],
         ),
@@ -90,8 +90,8 @@ pub(crate) fn rows() -> Vec<Row> {
             "POST",
             "/v3/console/rnacos/access/tokens",
             vec![
-                missing("/v3/", "role=x", "name", "String"),
-                missing("/v3/", "name=x", "role", "String"),
+                missing_param_case("/v3/", "role=x", "name", "String"),
+                missing_param_case("/v3/", "name=x", "role", "String"),
                 no_number("name=x&role=x&days=soon"),
                 case("name=x&role=x&days=0", 400, "1 to 3650 days"),
             ],
@@ -99,13 +99,13 @@ pub(crate) fn rows() -> Vec<Row> {
         (
             "DELETE",
             "/v3/console/rnacos/access/tokens",
-            vec![missing("/v3/", "", "name", "String")],
+            vec![missing_param_case("/v3/", "", "name", "String")],
         ),
         (
             "GET",
             "/v3/console/rnacos/access/effective",
             vec![
-                missing("/v3/", "", "username", "String"),
+                missing_param_case("/v3/", "", "username", "String"),
                 case("username=x&type=y", 400, "expected config, naming, ai or lock"),
             ],
         ),
@@ -113,7 +113,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "POST",
             "/v3/console/rnacos/access/administrators",
             vec![
-                missing("/v3/", "", "username", "String"),
+                missing_param_case("/v3/", "", "username", "String"),
                 case("username=x", 400, "not found"),
             ],
         ),
@@ -121,8 +121,8 @@ pub(crate) fn rows() -> Vec<Row> {
             "PUT",
             "/v3/console/rnacos/access/users/lock",
             vec![
-                missing("/v3/", "locked=true", "username", "String"),
-                missing("/v3/", "username=x", "locked", "String"),
+                missing_param_case("/v3/", "locked=true", "username", "String"),
+                missing_param_case("/v3/", "username=x", "locked", "String"),
                 no_number("username=x&locked=perhaps"),
                 case("username=x&locked=true", 400, "user not found"),
             ],
@@ -131,9 +131,9 @@ pub(crate) fn rows() -> Vec<Row> {
             "PUT",
             "/v3/console/rnacos/access/users/link",
             vec![
-                missing("/v3/", "source=ldap&id=1", "username", "String"),
-                missing("/v3/", "username=x&id=1", "source", "String"),
-                missing("/v3/", "username=x&source=ldap", "id", "String"),
+                missing_param_case("/v3/", "source=ldap&id=1", "username", "String"),
+                missing_param_case("/v3/", "username=x&id=1", "source", "String"),
+                missing_param_case("/v3/", "username=x&source=ldap", "id", "String"),
                 case("username=x&source=ldap&id=1", 400, "user not found"),
                 case("username=x&source=%09&id=1", 400, "contain no control characters"),
             ],
@@ -146,7 +146,7 @@ pub(crate) fn rows() -> Vec<Row> {
         ("GET", "/v3/console/rnacos/access/required", Vec::new()),
         ("GET", "/v3/console/rnacos/access/tokens", Vec::new()),
     ];
-    rows.extend(additions.into_iter().map(|(verb, path, cases)| Row {
+    rows.extend(additions.into_iter().map(|(verb, path, cases)| RouteCases {
         verb,
         path,
         reads: false,
@@ -157,7 +157,7 @@ pub(crate) fn rows() -> Vec<Row> {
         for name in *names {
             let others = names.iter().filter(|other| *other != name);
             let input: Vec<_> = others.map(|other| format!("{other}=x")).collect();
-            cases.push(missing(path, &input.join("&"), name, "String"));
+            cases.push(missing_param_case(path, &input.join("&"), name, "String"));
         }
         if *verb == "POST" && names.contains(&"action") {
             cases.push(case("role=x&resource=*:*:*&action=x", 400, "expected r, w or rw"));
@@ -175,26 +175,26 @@ pub(crate) fn rows() -> Vec<Row> {
                 "contain no control characters",
             ));
         }
-        rows.push(Row {
+        rows.push(RouteCases {
             verb,
             path,
             reads: true,
             cases,
         });
     }
-    for path in LISTS {
-        rows.push(Row {
+    for path in LIST_ROUTES {
+        rows.push(RouteCases {
             verb: "GET",
             path,
             reads: true,
             cases: vec![
-                missing(path, "search=blur&pageSize=1", "pageNo", "int"),
-                missing(path, "search=blur&pageNo=1", "pageSize", "int"),
+                missing_param_case(path, "search=blur&pageSize=1", "pageNo", "int"),
+                missing_param_case(path, "search=blur&pageNo=1", "pageSize", "int"),
             ],
         });
     }
     for path in ["/v1/auth/admin", "/v1/auth/users/admin", "/v3/auth/user/admin"] {
-        rows.push(Row {
+        rows.push(RouteCases {
             verb: "POST",
             path,
             reads: true,

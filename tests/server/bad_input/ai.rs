@@ -1,15 +1,15 @@
 //! Invalid requests to the AI registry.
 
-use super::cases::{Case, Row, case};
-use super::v3::pages;
+use super::cases::{Case, RouteCases, case};
+use super::v3::pagination_cases;
 
 /// Builds a case for a missing parameter.
-fn missing(input: &str, name: &str) -> Case {
+fn missing_param_case(input: &str, name: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type String is not present");
     case(input, 400, text)
 }
 
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn ai_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
     let mut row = |verb, path: &'static str, mut cases: Vec<Case>| {
         for case in &mut cases {
@@ -19,14 +19,14 @@ pub(crate) fn rows() -> Vec<Row> {
         // The web console has the admin routes under its own path prefix.
         let twin = path.replace("/v3/admin/ai/", "/v3/console/ai/");
         if twin != path {
-            rows.push(Row {
+            rows.push(RouteCases {
                 verb,
                 path: twin.leak(),
                 reads: false,
                 cases: cases.clone(),
             });
         }
-        rows.push(Row {
+        rows.push(RouteCases {
             verb,
             path,
             reads: false,
@@ -51,10 +51,10 @@ pub(crate) fn rows() -> Vec<Row> {
 
 type Routes = Vec<(&'static str, &'static str, Vec<Case>)>;
 
-fn specifications(needs_endpoint: bool) -> Vec<Case> {
+fn invalid_spec_cases(needs_endpoint: bool) -> Vec<Case> {
     let server = |json: &str| format!("serverSpecification={json}");
     let mut cases = vec![
-        missing("", "serverSpecification"),
+        missing_param_case("", "serverSpecification"),
         case(server("x"), 400, "serverSpecification is not a JSON object"),
         case(server("[]"), 400, "serverSpecification is not a JSON object"),
         case(
@@ -69,16 +69,16 @@ fn specifications(needs_endpoint: bool) -> Vec<Case> {
         ),
     ];
     if needs_endpoint {
-        cases.push(missing(
+        cases.push(missing_param_case(
             r#"serverSpecification={"name":"a","version":"1","protocol":"mcp-sse"}"#,
             "endpointSpecification",
         ));
     }
-    cases.push(missing(
+    cases.push(missing_param_case(
         r#"serverSpecification={"protocol":"stdio","version":"1"}"#,
         "serverSpecification.name",
     ));
-    cases.push(missing(
+    cases.push(missing_param_case(
         r#"serverSpecification={"name":"a","protocol":"stdio"}"#,
         "serverSpecification.versionDetail.version",
     ));
@@ -93,7 +93,7 @@ fn specifications(needs_endpoint: bool) -> Vec<Case> {
 fn mcp_routes() -> Routes {
     let server = || {
         vec![
-            missing("", "mcpName"),
+            missing_param_case("", "mcpName"),
             case("mcpName=a&namespaceId=t@t", 400, "illegal characters"),
         ]
     };
@@ -108,13 +108,13 @@ fn mcp_routes() -> Routes {
         cases.extend(more);
         cases
     };
-    let mut list = pages("");
+    let mut list = pagination_cases("");
     list.push(case("search=x", 400, "invalid search : x"));
     vec![
         ("GET", "/v3/admin/ai/mcp", with(server(), vec![unknown("")])),
-        ("POST", "/v3/admin/ai/mcp", specifications(true)),
-        ("POST", "/v3/admin/ai/mcp/version", specifications(false)),
-        ("PUT", "/v3/admin/ai/mcp", specifications(false)),
+        ("POST", "/v3/admin/ai/mcp", invalid_spec_cases(true)),
+        ("POST", "/v3/admin/ai/mcp/version", invalid_spec_cases(false)),
+        ("PUT", "/v3/admin/ai/mcp", invalid_spec_cases(false)),
         ("DELETE", "/v3/admin/ai/mcp", with(server(), vec![unknown("")])),
         ("GET", "/v3/admin/ai/mcp/list", list),
         (
@@ -125,26 +125,29 @@ fn mcp_routes() -> Routes {
         (
             "PUT",
             "/v3/admin/ai/mcp/status",
-            vec![missing("mcpName=a", "enabled"), unknown("&enabled=true")],
+            vec![
+                missing_param_case("mcpName=a", "enabled"),
+                unknown("&enabled=true"),
+            ],
         ),
         (
             "PUT",
             "/v3/admin/ai/mcp/scope",
             vec![
-                missing("mcpName=a", "scope"),
+                missing_param_case("mcpName=a", "scope"),
                 case("mcpName=a&scope=x", 400, "expected PUBLIC or PRIVATE"),
                 unknown("&scope=PUBLIC"),
             ],
         ),
         ("GET", "/v3/client/ai/mcp", with(server(), vec![unknown("")])),
-        ("POST", "/v3/client/ai/mcp", specifications(false)),
+        ("POST", "/v3/client/ai/mcp", invalid_spec_cases(false)),
     ]
 }
 
 fn mcp_version_routes() -> Routes {
     let unknown = |rest: &str| {
         vec![
-            missing(rest, "mcpName"),
+            missing_param_case(rest, "mcpName"),
             case(
                 format!("mcpName=nosuch&{rest}"),
                 404,
@@ -154,7 +157,7 @@ fn mcp_version_routes() -> Routes {
     };
     let draft = |is_there: bool| {
         let mut cases = vec![
-            missing("mcpName=a", "serverSpecification"),
+            missing_param_case("mcpName=a", "serverSpecification"),
             case(
                 r#"mcpName=a&serverSpecification={"id":"7"}"#,
                 400,
@@ -206,9 +209,9 @@ fn mcp_version_routes() -> Routes {
 fn endpoint_routes() -> Routes {
     let address = || {
         vec![
-            missing("", "mcpName"),
-            missing("mcpName=a", "port"),
-            missing("mcpName=a&port=1", "address"),
+            missing_param_case("", "mcpName"),
+            missing_param_case("mcpName=a", "port"),
+            missing_param_case("mcpName=a&port=1", "address"),
             case(
                 "mcpName=a&address=a&port=x",
                 400,
@@ -231,7 +234,7 @@ fn endpoint_routes() -> Routes {
 fn agent_routes() -> Routes {
     let card = || {
         vec![
-            missing("", "agentCard"),
+            missing_param_case("", "agentCard"),
             case("agentCard=x", 400, "agentCard is not a JSON object"),
             case("agentCard={}", 400, "agentCard.name"),
             case(r#"agentCard={"name":"a"}"#, 400, "agentCard.version"),
@@ -242,10 +245,10 @@ fn agent_routes() -> Routes {
             ),
         ]
     };
-    let agent = || vec![missing("", "agentName")];
+    let agent = || vec![missing_param_case("", "agentName")];
     let unknown = || {
         vec![
-            missing("", "agentName"),
+            missing_param_case("", "agentName"),
             case("agentName=nosuch", 404, "agent nosuch not found"),
         ]
     };
@@ -254,7 +257,7 @@ fn agent_routes() -> Routes {
         ("POST", "/v3/admin/ai/a2a", card()),
         ("PUT", "/v3/admin/ai/a2a", card()),
         ("DELETE", "/v3/admin/ai/a2a", agent()),
-        ("GET", "/v3/admin/ai/a2a/list", pages("")),
+        ("GET", "/v3/admin/ai/a2a/list", pagination_cases("")),
         ("GET", "/v3/admin/ai/a2a/version/list", unknown()),
     ]
 }
@@ -262,7 +265,7 @@ fn agent_routes() -> Routes {
 /// Requests for a prompt or a skill that does not exist. `rest` has the other parameters.
 fn not_found_cases(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
     vec![
-        missing(rest, name),
+        missing_param_case(rest, name),
         case(
             format!("{name}=nosuch&{rest}"),
             404,
@@ -275,8 +278,8 @@ fn prompt_routes() -> Routes {
     let name = |rest| not_found_cases("promptKey", "prompt", rest);
     let long = format!("promptKey={}", "a".repeat(200));
     let mut draft = vec![
-        missing("", "promptKey"),
-        missing("promptKey=a", "template"),
+        missing_param_case("", "promptKey"),
+        missing_param_case("promptKey=a", "template"),
         case(
             "promptKey=a&template=x&variables=x",
             400,
@@ -294,13 +297,17 @@ fn prompt_routes() -> Routes {
             "POST",
             "/v3/admin/ai/prompt",
             vec![
-                missing("", "promptKey"),
-                missing("promptKey=a", "version"),
-                missing("promptKey=a&version=1.0.0", "template"),
+                missing_param_case("", "promptKey"),
+                missing_param_case("promptKey=a", "version"),
+                missing_param_case("promptKey=a&version=1.0.0", "template"),
             ],
         ),
-        ("DELETE", "/v3/admin/ai/prompt", vec![missing("", "promptKey")]),
-        ("GET", "/v3/admin/ai/prompt/list", pages("")),
+        (
+            "DELETE",
+            "/v3/admin/ai/prompt",
+            vec![missing_param_case("", "promptKey")],
+        ),
+        ("GET", "/v3/admin/ai/prompt/list", pagination_cases("")),
         ("GET", "/v3/admin/ai/prompt/versions", name("")),
         ("DELETE", "/v3/admin/ai/prompt/versions", name("keep=1")),
         ("GET", "/v3/admin/ai/prompt/governance", name("")),
@@ -329,7 +336,11 @@ fn skill_routes() -> Routes {
     let no_file = || vec![case("", 400, "the uploaded file is missing")];
     vec![
         ("GET", "/v3/admin/ai/skills", name("")),
-        ("DELETE", "/v3/admin/ai/skills", vec![missing("", "skillName")]),
+        (
+            "DELETE",
+            "/v3/admin/ai/skills",
+            vec![missing_param_case("", "skillName")],
+        ),
         (
             "DELETE",
             "/v3/admin/ai/skills/versions",
@@ -351,7 +362,7 @@ fn skill_routes() -> Routes {
                 ),
             ],
         ),
-        ("GET", "/v3/admin/ai/skills/list", pages("")),
+        ("GET", "/v3/admin/ai/skills/list", pagination_cases("")),
         ("GET", "/v3/admin/ai/skills/version", name("")),
         ("GET", "/v3/admin/ai/skills/version/download", name("")),
         ("POST", "/v3/admin/ai/skills/upload", no_file()),
@@ -360,7 +371,7 @@ fn skill_routes() -> Routes {
             "POST",
             "/v3/admin/ai/skills/draft",
             vec![
-                missing("", "skillCard"),
+                missing_param_case("", "skillCard"),
                 case("skillCard={}", 400, "no SKILL.md"),
                 case("skillName=A+b&basedOnVersion=1.0.0", 400, "lower-case letters"),
             ],
@@ -368,7 +379,10 @@ fn skill_routes() -> Routes {
         (
             "PUT",
             "/v3/admin/ai/skills/draft",
-            vec![missing("", "skillName"), missing("skillName=a", "skillCard")],
+            vec![
+                missing_param_case("", "skillName"),
+                missing_param_case("skillName=a", "skillCard"),
+            ],
         ),
         ("DELETE", "/v3/admin/ai/skills/draft", name("")),
         ("POST", "/v3/admin/ai/skills/submit", name("")),

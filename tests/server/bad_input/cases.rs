@@ -15,7 +15,7 @@ pub(crate) struct Case {
 
 /// A route and its invalid requests.
 #[derive(Clone)]
-pub(crate) struct Row {
+pub(crate) struct RouteCases {
     /// HTTP method.
     pub(crate) verb: &'static str,
     /// Path below the context path.
@@ -38,71 +38,72 @@ pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String
 }
 
 /// Builds a case for a missing parameter, with the error message of API v1.
-fn missing(input: impl Into<String>, name: &str, kind: &str) -> Case {
+fn missing_param_case(input: impl Into<String>, name: &str, kind: &str) -> Case {
     let text = format!(
         "Required request parameter &#39;{name}&#39; for method parameter type {kind} is not present"
     );
     case(input, 500, text)
 }
 
-fn unreadable(input: impl Into<String>, kind: &str, value: &str) -> Case {
+fn unparsable_number_case(input: impl Into<String>, kind: &str, value: &str) -> Case {
     let text = format!(
         "to required type '{kind}'; nested exception is java.lang.NumberFormatException: For input string: \"{value}\""
     );
     case(input, 400, text)
 }
 
-pub(crate) const ILLEGAL: &str = "is illegal, illegal characters should not appear in the param.\r\n";
+pub(crate) const ILLEGAL_CHARACTERS_MESSAGE: &str =
+    "is illegal, illegal characters should not appear in the param.\r\n";
 
-pub(crate) fn long(length: usize) -> String {
+pub(crate) fn string_of_length(length: usize) -> String {
     "a".repeat(length)
 }
 
 /// Invalid config names, which every route rejects. `rest` has the other required parameters.
-fn names(rest: &str) -> Vec<Case> {
+fn invalid_config_name_cases(rest: &str) -> Vec<Case> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![
-        missing(with("group=g"), "dataId", "String"),
-        missing(with("dataId=kept"), "group", "String"),
-        missing(with("=kept&=g"), "dataId", "String"),
+        missing_param_case(with("group=g"), "dataId", "String"),
+        missing_param_case(with("dataId=kept"), "group", "String"),
+        missing_param_case(with("=kept&=g"), "dataId", "String"),
         case(with("dataId=&group=g"), 400, "caused: invalid dataId : ;"),
         case(with("dataId&group=g"), 400, "caused: invalid dataId : ;"),
         case(with("dataId=kept&group="), 400, "caused: invalid group : ;"),
         case(
             with("dataId=a%20b&group=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL}"),
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=a%00&group=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL}"),
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=%E5%90%8D&group=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL}"),
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=../kept&group=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL}"),
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=kept&group=g/g"),
             400,
-            format!("Param 'group' {ILLEGAL}"),
+            format!("Param 'group' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=kept&group=g&tenant=t@t"),
             400,
-            format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+            format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         // If a parameter occurs twice, the first value is used, even if the second one is invalid.
         case(
             with("dataId=a%20b&dataId=kept&group=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL}"),
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=&group=g&dataId=kept"),
@@ -110,29 +111,29 @@ fn names(rest: &str) -> Vec<Case> {
             "caused: invalid dataId : ;",
         ),
         case(
-            with(&format!("dataId={}&group=g", long(257))),
+            with(&format!("dataId={}&group=g", string_of_length(257))),
             400,
             "Param 'dataId' is illegal, the param length should not exceed 256.\r\n",
         ),
         case(
-            with(&format!("dataId=kept&group={}", long(129))),
+            with(&format!("dataId=kept&group={}", string_of_length(129))),
             400,
             "Param 'group' is illegal, the param length should not exceed 128.\r\n",
         ),
         case(
-            with(&format!("dataId=kept&group=g&tenant={}", long(65))),
+            with(&format!("dataId=kept&group=g&tenant={}", string_of_length(65))),
             400,
             "Param 'namespaceId/tenant' is illegal, the param length should not exceed 64.\r\n",
         ),
     ]
 }
 
-fn pages(asked: &str, kind: &str) -> Vec<Case> {
+fn pagination_cases(asked: &str, kind: &str) -> Vec<Case> {
     let zero = "caused: pageNo and pageSize must be greater than zero;";
     vec![
-        unreadable(format!("{asked}&pageNo=x&pageSize=10"), kind, "x"),
-        unreadable(format!("{asked}&pageNo=1&pageSize=1.5"), kind, "1.5"),
-        unreadable(
+        unparsable_number_case(format!("{asked}&pageNo=x&pageSize=10"), kind, "x"),
+        unparsable_number_case(format!("{asked}&pageNo=1&pageSize=1.5"), kind, "1.5"),
+        unparsable_number_case(
             format!("{asked}&pageNo=99999999999&pageSize=10"),
             kind,
             "99999999999",
@@ -143,16 +144,16 @@ fn pages(asked: &str, kind: &str) -> Vec<Case> {
     ]
 }
 
-fn read_config() -> Vec<Case> {
+fn read_config_cases() -> Vec<Case> {
     let kept = "dataId=kept&group=g";
-    let mut cases = names("");
-    cases.extend(names("show=all"));
-    cases.extend(names("beta=true"));
-    cases.extend(pages(&format!("search=accurate&{kept}"), "int"));
-    cases.extend(pages("search=blur&dataId=*&group=*", "int"));
+    let mut cases = invalid_config_name_cases("");
+    cases.extend(invalid_config_name_cases("show=all"));
+    cases.extend(invalid_config_name_cases("beta=true"));
+    cases.extend(pagination_cases(&format!("search=accurate&{kept}"), "int"));
+    cases.extend(pagination_cases("search=blur&dataId=*&group=*", "int"));
     cases.extend([
         case(
-            format!("{kept}&tag={}", long(17)),
+            format!("{kept}&tag={}", string_of_length(17)),
             400,
             "caused: too long tag, over 16;",
         ),
@@ -167,29 +168,29 @@ fn read_config() -> Vec<Case> {
             400,
             "caused: invalid search : maybe;",
         ),
-        missing("search=blur&group=&pageNo=1&pageSize=1", "dataId", "String"),
-        missing("search=blur&dataId=&pageNo=1&pageSize=1", "group", "String"),
-        missing("search=accurate&dataId=&group=&pageSize=10", "pageNo", "int"),
-        missing("search=accurate&dataId=&group=&pageNo=1", "pageSize", "int"),
+        missing_param_case("search=blur&group=&pageNo=1&pageSize=1", "dataId", "String"),
+        missing_param_case("search=blur&dataId=&pageNo=1&pageSize=1", "group", "String"),
+        missing_param_case("search=accurate&dataId=&group=&pageSize=10", "pageNo", "int"),
+        missing_param_case("search=accurate&dataId=&group=&pageNo=1", "pageSize", "int"),
         case(
             "search=blur&dataId=&group=&pageNo=1&pageSize=1&tenant=a%20b",
             400,
-            ILLEGAL,
+            ILLEGAL_CHARACTERS_MESSAGE,
         ),
         case("dataId=nothing&group=g", 404, "config data not exist\n"),
     ]);
     cases
 }
 
-fn publish() -> Vec<Case> {
+fn publish_cases() -> Vec<Case> {
     let kept = "dataId=kept&group=g&content=changed";
     let too_long = |name: &str, told: &str, max: usize| {
         let text = format!("caused: too long {told}, over {max};");
-        case(format!("{kept}&{name}={}", long(max + 1)), 400, text)
+        case(format!("{kept}&{name}={}", string_of_length(max + 1)), 400, text)
     };
-    let mut cases = names("content=changed");
+    let mut cases = invalid_config_name_cases("content=changed");
     cases.extend([
-        missing("dataId=kept&group=g", "content", "String"),
+        missing_param_case("dataId=kept&group=g", "content", "String"),
         case(
             "dataId=kept&group=g&content=",
             400,
@@ -201,7 +202,10 @@ fn publish() -> Vec<Case> {
             "caused: content is blank :   ;",
         ),
         case(
-            format!("dataId=kept&group=g&content={}", long(CONTENT_MAX + 1)),
+            format!(
+                "dataId=kept&group=g&content={}",
+                string_of_length(CONTENT_MAX + 1)
+            ),
             400,
             format!("caused: invalid content, over {CONTENT_MAX};"),
         ),
@@ -235,26 +239,26 @@ fn publish() -> Vec<Case> {
         // Without a file there is nothing to import. This is reported with status 200, as in Nacos.
         case(format!("{kept}&import=true"), 200, "\"code\":100005"),
         case(format!("{kept}&import=true&policy=x"), 400, "SameConfigPolicy"),
-        missing(format!("{kept}&clone=true"), "tenant", "String"),
+        missing_param_case(format!("{kept}&clone=true"), "tenant", "String"),
     ]);
     cases
 }
 
-fn remove() -> Vec<Case> {
-    let mut cases = names("");
-    cases.extend(names("beta=true"));
+fn remove_config_cases() -> Vec<Case> {
+    let mut cases = invalid_config_name_cases("");
+    cases.extend(invalid_config_name_cases("beta=true"));
     let many: Vec<_> = (0..5_000).map(|id| id.to_string()).collect();
     cases.extend([
-        missing("delType=ids", "ids", "List"),
-        unreadable("delType=ids&ids=abc", "java.util.List", "abc"),
-        unreadable("delType=ids&ids=1,-1", "java.util.List", "-1"),
+        missing_param_case("delType=ids", "ids", "List"),
+        unparsable_number_case("delType=ids&ids=abc", "java.util.List", "abc"),
+        unparsable_number_case("delType=ids&ids=1,-1", "java.util.List", "-1"),
         case(
             format!("delType=ids&ids={}", many.join(",")),
             400,
             "configs can be deleted per request;",
         ),
         case(
-            format!("dataId=kept&group=g&tag={}", long(17)),
+            format!("dataId=kept&group=g&tag={}", string_of_length(17)),
             400,
             "caused: too long tag, over 16;",
         ),
@@ -262,7 +266,7 @@ fn remove() -> Vec<Case> {
     cases
 }
 
-fn poll() -> Vec<Case> {
+fn long_poll_cases() -> Vec<Case> {
     let invalid = || "caused: invalid probeModify;";
     let word = "%02";
     let listening = |entry: &str| format!("Listening-Configs={entry}");
@@ -280,31 +284,42 @@ fn poll() -> Vec<Case> {
         // The text is decoded twice, as in Nacos. The result of the first decoding is malformed.
         case(listening("%25zz"), 400, invalid()),
         case(listening("%25ff"), 400, invalid()),
-        case(listening(&format!("a%20b{word}g{word}m%01")), 400, ILLEGAL),
+        case(
+            listening(&format!("a%20b{word}g{word}m%01")),
+            400,
+            ILLEGAL_CHARACTERS_MESSAGE,
+        ),
         case(
             listening(&format!("{word}g{word}m%01")),
             400,
             "caused: invalid dataId : ;",
         ),
         case(
-            listening(&format!("{}{word}g{word}m%01", long(257))),
+            listening(&format!("{}{word}g{word}m%01", string_of_length(257))),
             400,
             "should not exceed 256",
         ),
-        case(listening(&format!("a{word}g{word}m{word}t%20t%01")), 400, ILLEGAL),
+        case(
+            listening(&format!("a{word}g{word}m{word}t%20t%01")),
+            400,
+            ILLEGAL_CHARACTERS_MESSAGE,
+        ),
     ]
 }
 
-fn history() -> Vec<Case> {
+fn history_cases() -> Vec<Case> {
     let kept = "dataId=kept&group=g";
-    let mut cases = names("nid=1");
-    cases.extend(names("search=accurate"));
-    cases.extend(pages(&format!("search=accurate&{kept}"), "java.lang.Integer"));
+    let mut cases = invalid_config_name_cases("nid=1");
+    cases.extend(invalid_config_name_cases("search=accurate"));
+    cases.extend(pagination_cases(
+        &format!("search=accurate&{kept}"),
+        "java.lang.Integer",
+    ));
     cases.extend([
-        missing(kept, "nid", "Long"),
-        unreadable(format!("{kept}&nid=x"), "java.lang.Long", "x"),
-        unreadable(format!("{kept}&nid=-1"), "java.lang.Long", "-1"),
-        unreadable(
+        missing_param_case(kept, "nid", "Long"),
+        unparsable_number_case(format!("{kept}&nid=x"), "java.lang.Long", "x"),
+        unparsable_number_case(format!("{kept}&nid=-1"), "java.lang.Long", "-1"),
+        unparsable_number_case(
             format!("{kept}&nid=99999999999999999999"),
             "java.lang.Long",
             "99999999999999999999",
@@ -313,54 +328,62 @@ fn history() -> Vec<Case> {
     cases
 }
 
-fn previous() -> Vec<Case> {
+fn previous_version_cases() -> Vec<Case> {
     let kept = "dataId=kept&group=g";
-    let mut cases = names("id=1");
+    let mut cases = invalid_config_name_cases("id=1");
     cases.extend([
-        missing(kept, "id", "Long"),
-        unreadable(format!("{kept}&id="), "java.lang.Long", ""),
-        unreadable(format!("{kept}&id=x"), "java.lang.Long", "x"),
+        missing_param_case(kept, "id", "Long"),
+        unparsable_number_case(format!("{kept}&id="), "java.lang.Long", ""),
+        unparsable_number_case(format!("{kept}&id=x"), "java.lang.Long", "x"),
     ]);
     cases
 }
 
 /// Invalid requests to the routes that list the config listeners of an address.
-fn address() -> Vec<Case> {
+fn listener_address_cases() -> Vec<Case> {
     vec![
-        missing("", "ip", "String"),
-        case("ip=10.0.0.1&tenant=a%20b", 400, ILLEGAL),
+        missing_param_case("", "ip", "String"),
+        case("ip=10.0.0.1&tenant=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
         case(
-            format!("ip=10.0.0.1&tenant={}", long(65)),
+            format!("ip=10.0.0.1&tenant={}", string_of_length(65)),
             400,
             "should not exceed 64",
         ),
     ]
 }
 
-fn v1_namespace(verb: &str) -> Vec<Case> {
+fn v1_namespace_cases(verb: &str) -> Vec<Case> {
     match verb {
         "GET" => vec![
-            missing("show=all", "namespaceId", "String"),
+            missing_param_case("show=all", "namespaceId", "String"),
             case(
                 "show=all&namespaceId=nothing",
                 500,
                 "caused: namespaceId [ nothing ] not exist;",
             ),
-            case("show=all&namespaceId=a%20b", 400, ILLEGAL),
+            case("show=all&namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
             case(
-                format!("show=all&namespaceId={}", long(65)),
+                format!("show=all&namespaceId={}", string_of_length(65)),
                 400,
                 "should not exceed 64",
             ),
-            missing("checkNamespaceIdExist=true", "customNamespaceId", "String"),
-            case("checkNamespaceIdExist=true&customNamespaceId=a%20b", 400, ILLEGAL),
+            missing_param_case("checkNamespaceIdExist=true", "customNamespaceId", "String"),
+            case(
+                "checkNamespaceIdExist=true&customNamespaceId=a%20b",
+                400,
+                ILLEGAL_CHARACTERS_MESSAGE,
+            ),
         ],
         "POST" => vec![
-            missing("namespaceName=n", "customNamespaceId", "String"),
-            missing("customNamespaceId=new", "namespaceName", "String"),
-            case("customNamespaceId=a%20b&namespaceName=n", 400, ILLEGAL),
+            missing_param_case("namespaceName=n", "customNamespaceId", "String"),
+            missing_param_case("customNamespaceId=new", "namespaceName", "String"),
             case(
-                format!("customNamespaceId={}&namespaceName=n", long(129)),
+                "customNamespaceId=a%20b&namespaceName=n",
+                400,
+                ILLEGAL_CHARACTERS_MESSAGE,
+            ),
+            case(
+                format!("customNamespaceId={}&namespaceName=n", string_of_length(129)),
                 400,
                 "should not exceed 64",
             ),
@@ -370,44 +393,55 @@ fn v1_namespace(verb: &str) -> Vec<Case> {
             case("customNamespaceId=new&namespaceName=a%23b", 200, "false"),
             case("customNamespaceId=new&namespaceName=", 200, "false"),
             case(
-                format!("customNamespaceId=new&namespaceName={}", long(257)),
+                format!("customNamespaceId=new&namespaceName={}", string_of_length(257)),
                 200,
                 "false",
             ),
             case(
                 format!(
                     "customNamespaceId=new&namespaceName=n&namespaceDesc={}",
-                    long(257)
+                    string_of_length(257)
                 ),
                 200,
                 "false",
             ),
         ],
         "PUT" => vec![
-            missing("namespaceShowName=n", "namespace", "String"),
-            missing("namespace=kept", "namespaceShowName", "String"),
+            missing_param_case("namespaceShowName=n", "namespace", "String"),
+            missing_param_case("namespace=kept", "namespaceShowName", "String"),
             case("namespace=kept&namespaceShowName=a%23b", 200, "false"),
             case("namespace=a%20b&namespaceShowName=n", 200, "false"),
             case(
-                format!("namespace=kept&namespaceShowName=n&namespaceDesc={}", long(257)),
+                format!(
+                    "namespace=kept&namespaceShowName=n&namespaceDesc={}",
+                    string_of_length(257)
+                ),
                 200,
                 "false",
             ),
         ],
         _ => vec![
-            missing("", "namespaceId", "String"),
-            case("namespaceId=a%20b", 400, ILLEGAL),
-            case(format!("namespaceId={}", long(65)), 400, "should not exceed 64"),
+            missing_param_case("", "namespaceId", "String"),
+            case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
+            case(
+                format!("namespaceId={}", string_of_length(65)),
+                400,
+                "should not exceed 64",
+            ),
         ],
     }
 }
 
-fn v2_namespace(verb: &str) -> Vec<Case> {
+fn v2_namespace_cases(verb: &str) -> Vec<Case> {
     let id = |rest: &str| {
         vec![
-            case(format!("namespaceId=a%20b{rest}"), 400, ILLEGAL),
             case(
-                format!("namespaceId={}{rest}", long(65)),
+                format!("namespaceId=a%20b{rest}"),
+                400,
+                ILLEGAL_CHARACTERS_MESSAGE,
+            ),
+            case(
+                format!("namespaceId={}{rest}", string_of_length(65)),
                 400,
                 "should not exceed 64",
             ),
@@ -441,7 +475,10 @@ fn v2_namespace(verb: &str) -> Vec<Case> {
                 case("namespaceId=new&namespaceName=a%23b", 400, "\"code\":22000"),
                 case("namespaceId=new&namespaceName=", 400, "\"code\":22000"),
                 case(
-                    format!("namespaceId=new&namespaceName=n&namespaceDesc={}", long(257)),
+                    format!(
+                        "namespaceId=new&namespaceName=n&namespaceDesc={}",
+                        string_of_length(257)
+                    ),
                     400,
                     "\"code\":22000",
                 ),
@@ -452,39 +489,47 @@ fn v2_namespace(verb: &str) -> Vec<Case> {
 }
 
 /// The invalid requests of all routes.
-pub(crate) fn rows() -> Vec<Row> {
-    let row = |verb, path, cases: Vec<Case>| Row {
+pub(crate) fn all_route_cases() -> Vec<RouteCases> {
+    let row = |verb, path, cases: Vec<Case>| RouteCases {
         verb,
         path,
         reads: true,
         cases,
     };
     let mut rows = vec![
-        row("GET", "/v1/cs/configs", read_config()),
-        row("POST", "/v1/cs/configs", publish()),
-        row("DELETE", "/v1/cs/configs", remove()),
-        row("GET", "/v1/cs/configs/catalog", names("")),
-        row("POST", "/v1/cs/configs/listener", poll()),
-        row("GET", "/v1/cs/configs/listener", names("")),
-        row("GET", "/v1/cs/listener", address()),
-        row("GET", "/v1/cs/communication/configWatchers", names("")),
-        row("GET", "/v1/cs/communication/watcherConfigs", address()),
-        row("GET", "/v1/cs/history", history()),
-        row("GET", "/v1/cs/history/previous", previous()),
+        row("GET", "/v1/cs/configs", read_config_cases()),
+        row("POST", "/v1/cs/configs", publish_cases()),
+        row("DELETE", "/v1/cs/configs", remove_config_cases()),
+        row("GET", "/v1/cs/configs/catalog", invalid_config_name_cases("")),
+        row("POST", "/v1/cs/configs/listener", long_poll_cases()),
+        row("GET", "/v1/cs/configs/listener", invalid_config_name_cases("")),
+        row("GET", "/v1/cs/listener", listener_address_cases()),
+        row(
+            "GET",
+            "/v1/cs/communication/configWatchers",
+            invalid_config_name_cases(""),
+        ),
+        row(
+            "GET",
+            "/v1/cs/communication/watcherConfigs",
+            listener_address_cases(),
+        ),
+        row("GET", "/v1/cs/history", history_cases()),
+        row("GET", "/v1/cs/history/previous", previous_version_cases()),
         row(
             "GET",
             "/v1/cs/history/configs",
             vec![
-                missing("", "tenant", "String"),
-                case("tenant=a%20b", 400, ILLEGAL),
+                missing_param_case("", "tenant", "String"),
+                case("tenant=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
             ],
         ),
         row(
             "GET",
             "/v2/core/loader/reloadCurrent",
             vec![
-                missing("", "count", "Integer"),
-                unreadable("count=x", "java.lang.Integer", "x"),
+                missing_param_case("", "count", "Integer"),
+                unparsable_number_case("count=x", "java.lang.Integer", "x"),
                 case("count=1&redirectAddress=x", 400, "expected ip:port"),
             ],
         ),
@@ -492,7 +537,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "GET",
             "/v2/core/loader/reloadClient",
             vec![
-                missing("", "connectionId", "String"),
+                missing_param_case("", "connectionId", "String"),
                 case("connectionId=x&redirectAddress=y", 400, "expected ip:port"),
             ],
         ),
@@ -501,22 +546,25 @@ pub(crate) fn rows() -> Vec<Row> {
         "GET",
         "/v2/core/loader/smartReloadCluster",
         vec![
-            unreadable("loaderFactor=x", "float", "x"),
-            unreadable("loaderFactor=-1", "float", "-1"),
-            unreadable("loaderFactor=NaN", "float", "NaN"),
+            unparsable_number_case("loaderFactor=x", "float", "x"),
+            unparsable_number_case("loaderFactor=-1", "float", "-1"),
+            unparsable_number_case("loaderFactor=NaN", "float", "NaN"),
         ],
     ));
     for path in ["/v1/cs/metrics/current", "/v1/cs/metrics/cluster"] {
-        let mut cases = names("ip=10.0.0.1");
+        let mut cases = invalid_config_name_cases("ip=10.0.0.1");
         // If no config is specified, the server queries the clients for all their configs.
         cases.retain(|case| !case.text.contains("invalid dataId") && !case.text.contains("&#39;dataId&#39;"));
-        cases.extend([missing("", "ip", "String"), case("ip=a%20b", 400, ILLEGAL)]);
+        cases.extend([
+            missing_param_case("", "ip", "String"),
+            case("ip=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
+        ]);
         rows.push(row("GET", path, cases));
     }
     for path in ["/v3/admin/cs/metrics/ip", "/v3/admin/cs/metrics/cluster"] {
         let cases = vec![
             case("", 400, "Required request parameter 'ip'"),
-            case("ip=a%20b", 400, ILLEGAL),
+            case("ip=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
         ];
         rows.push(row("GET", path, cases));
     }
@@ -544,15 +592,15 @@ pub(crate) fn rows() -> Vec<Row> {
     ] {
         rows.push(row("POST", path, cases));
     }
-    rows.extend(super::access::rows());
+    rows.extend(super::access::access_route_cases());
     for verb in ["GET", "POST", "PUT", "DELETE"] {
-        rows.push(row(verb, "/v1/console/namespaces", v1_namespace(verb)));
-        rows.push(row(verb, "/v2/console/namespace", v2_namespace(verb)));
+        rows.push(row(verb, "/v1/console/namespaces", v1_namespace_cases(verb)));
+        rows.push(row(verb, "/v2/console/namespace", v2_namespace_cases(verb)));
     }
-    rows.extend(super::naming::rows());
-    rows.extend(super::v3::rows());
-    rows.extend(super::console::rows());
-    rows.extend(super::ai::rows());
+    rows.extend(super::naming::naming_route_cases());
+    rows.extend(super::v3::v3_route_cases());
+    rows.extend(super::console::console_route_cases());
+    rows.extend(super::ai::ai_route_cases());
     let without_parameters = [
         "/v1/cs/health",
         "/v1/console/health/liveness",
@@ -585,7 +633,7 @@ pub(crate) fn rows() -> Vec<Row> {
         "/rnacos/health",
         "/rnacos/metrics",
     ];
-    rows.extend(without_parameters.map(|path| Row {
+    rows.extend(without_parameters.map(|path| RouteCases {
         verb: "GET",
         path,
         reads: false,

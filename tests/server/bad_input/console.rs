@@ -1,10 +1,13 @@
 //! Invalid requests to the routes of the web console.
 
-use super::cases::{Case, Row, case, long};
-use super::v3::{field, names, pages, services, unreadable};
+use super::cases::{Case, RouteCases, case, string_of_length};
+use super::v3::{
+    invalid_config_name_cases, invalid_service_name_cases, missing_field_case, pagination_cases,
+    unparsable_value_case,
+};
 
 /// Builds a case for a missing parameter.
-fn missing(name: &str) -> Case {
+fn missing_param_case(name: &str) -> Case {
     case(
         "",
         400,
@@ -12,21 +15,25 @@ fn missing(name: &str) -> Case {
     )
 }
 
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
     let mut row = |verb, path, cases| {
-        rows.push(Row {
+        rows.push(RouteCases {
             verb,
             path,
             reads: false,
             cases,
         });
     };
-    let mut search = pages("");
+    let mut search = pagination_cases("");
     search.push(case("order=size", 400, "expected changed or name"));
     row("GET", "/v3/console/rnacos/configs", search);
-    row("GET", "/v3/console/rnacos/services", pages(""));
-    row("DELETE", "/v3/console/rnacos/services/lost", services(""));
+    row("GET", "/v3/console/rnacos/services", pagination_cases(""));
+    row(
+        "DELETE",
+        "/v3/console/rnacos/services/lost",
+        invalid_service_name_cases(""),
+    );
     row("DELETE", "/v3/console/rnacos/services/kept", Vec::new());
     row("GET", "/v3/console/rnacos/limits", Vec::new());
     let limits = vec![
@@ -38,32 +45,39 @@ pub(crate) fn rows() -> Vec<Row> {
             400,
             "connections cannot be limited by user",
         ),
-        case(format!("user={}&writes=1", long(257)), 400, "invalid username"),
+        case(
+            format!("user={}&writes=1", string_of_length(257)),
+            400,
+            "invalid username",
+        ),
         case("user=shop&writes=1&seconds=0", 400, "at least 1 second"),
         case("user=shop&writes=-1", 400, "writes must be an integer"),
     ];
     row("POST", "/v3/console/rnacos/limits", limits);
-    let numbers = vec![missing("number"), case("number=7", 404, "limit 7 not found")];
+    let numbers = vec![
+        missing_param_case("number"),
+        case("number=7", 404, "limit 7 not found"),
+    ];
     row("DELETE", "/v3/console/rnacos/limits", numbers);
     row(
         "GET",
         "/v3/console/rnacos/machines",
         vec![
-            missing("address"),
-            unreadable("address=10.0.0.7&exact=perhaps", "boolean"),
-            unreadable("out=perhaps", "boolean"),
+            missing_param_case("address"),
+            unparsable_value_case("address=10.0.0.7&exact=perhaps", "boolean"),
+            unparsable_value_case("out=perhaps", "boolean"),
         ],
     );
-    let mut compared = pages("from=public&to=public");
+    let mut compared = pagination_cases("from=public&to=public");
     compared.extend([
-        missing("from"),
+        missing_param_case("from"),
         case("from=public", 400, "Required request parameter 'to'"),
     ]);
     row("GET", "/v3/console/rnacos/configs/compared", compared);
-    row("GET", "/v3/console/rnacos/configs/deleted", pages(""));
-    let mut stages = pages("namespaces=public,dev");
+    row("GET", "/v3/console/rnacos/configs/deleted", pagination_cases(""));
+    let mut stages = pagination_cases("namespaces=public,dev");
     stages.extend([
-        missing("namespaces"),
+        missing_param_case("namespaces"),
         case(
             "namespaces=a,b,c,d,e,f,g,h,i,j,k,l,m",
             400,
@@ -74,29 +88,41 @@ pub(crate) fn rows() -> Vec<Row> {
             400,
             "expected same, differs, missing, unequal or unknown",
         ),
-        unreadable("namespaces=public&withText=perhaps", "boolean"),
+        unparsable_value_case("namespaces=public&withText=perhaps", "boolean"),
     ]);
     row("GET", "/v3/console/rnacos/configs/stages", stages);
     row(
         "GET",
         "/v3/console/rnacos/services/lost",
-        vec![unreadable("fromMs=x", "long")],
+        vec![unparsable_value_case("fromMs=x", "long")],
     );
-    row("GET", "/v3/console/rnacos/services/neighbours", services(""));
-    row("GET", "/v3/console/rnacos/services/dns", services(""));
+    row(
+        "GET",
+        "/v3/console/rnacos/services/neighbours",
+        invalid_service_name_cases(""),
+    );
+    row(
+        "GET",
+        "/v3/console/rnacos/services/dns",
+        invalid_service_name_cases(""),
+    );
     let notes = vec![
-        missing("services"),
+        missing_param_case("services"),
         case("services=x", 400, "services must be a JSON array"),
     ];
     row("GET", "/v3/console/rnacos/services/notes", notes);
-    row("PUT", "/v3/console/rnacos/configs/listeners", names(""));
+    row(
+        "PUT",
+        "/v3/console/rnacos/configs/listeners",
+        invalid_config_name_cases(""),
+    );
     row(
         "POST",
         "/v3/console/rnacos/import",
         vec![
             case("", 400, "the request body must be a JSON array of items"),
             case("policy=ABORT", 400, "expected SKIP or OVERWRITE"),
-            unreadable("dryRun=perhaps", "boolean"),
+            unparsable_value_case("dryRun=perhaps", "boolean"),
         ],
     );
     let job = "/v3/console/rnacos/import/job";
@@ -106,13 +132,13 @@ pub(crate) fn rows() -> Vec<Row> {
         "POST",
         job,
         vec![
-            missing("from"),
+            missing_param_case("from"),
             case("from=consul", 400, "`nacos` or `r-nacos`"),
             case("from=nacos", 400, "Required request parameter 'url'"),
             case("from=r-nacos", 400, "Required request parameter 'url'"),
             case("from=nacos&url=ftp://127.0.0.1", 400, "is not a URL such as"),
             case(
-                format!("from=nacos&url={}", long(501)),
+                format!("from=nacos&url={}", string_of_length(501)),
                 400,
                 "the URL is longer than 500 bytes",
             ),
@@ -121,7 +147,7 @@ pub(crate) fn rows() -> Vec<Row> {
                 400,
                 "expected SKIP or OVERWRITE",
             ),
-            unreadable("from=nacos&url=http://127.0.0.1:1&users=perhaps", "boolean"),
+            unparsable_value_case("from=nacos&url=http://127.0.0.1:1&users=perhaps", "boolean"),
         ],
     );
     let follow = "/v3/console/rnacos/follow";
@@ -130,7 +156,7 @@ pub(crate) fn rows() -> Vec<Row> {
         "POST",
         follow,
         vec![
-            missing("url"),
+            missing_param_case("url"),
             case("url=http://127.0.0.1:1&configs=both", 400, "`theirs` or `ours`"),
             case(
                 "url=http://127.0.0.1:1&readOnly=true",
@@ -142,12 +168,23 @@ pub(crate) fn rows() -> Vec<Row> {
     row(
         "PUT",
         follow,
-        vec![missing("action"), case("action=run", 400, "`pause`, `resume`")],
+        vec![
+            missing_param_case("action"),
+            case("action=run", 400, "`pause`, `resume`"),
+        ],
     );
-    row("DELETE", follow, vec![unreadable("force=perhaps", "boolean")]);
+    row(
+        "DELETE",
+        follow,
+        vec![unparsable_value_case("force=perhaps", "boolean")],
+    );
     row("GET", "/v3/console/rnacos/follow/remaining", vec![]);
     row("GET", "/v3/console/rnacos/follow/site", vec![]);
-    row("POST", "/v3/console/rnacos/follow/plan", vec![missing("url")]);
+    row(
+        "POST",
+        "/v3/console/rnacos/follow/plan",
+        vec![missing_param_case("url")],
+    );
     let base = "/v3/console/rnacos/follow/base";
     row("GET", base, vec![]);
     row("POST", base, vec![case("", 400, "invalid list of base entries")]);
@@ -157,7 +194,7 @@ pub(crate) fn rows() -> Vec<Row> {
         vec![case("source=a&aliases=x", 400, "invalid registry ID")],
     );
     let right = "dataId=kept&groupName=g";
-    let mut reach = names("");
+    let mut reach = invalid_config_name_cases("");
     reach.extend([
         case(right, 400, "Required request parameter 'grayType'"),
         case(
@@ -171,22 +208,34 @@ pub(crate) fn rows() -> Vec<Row> {
             "unknown type",
         ),
     ]);
-    row("GET", "/v3/admin/cs/config/listener/clients", names(""));
+    row(
+        "GET",
+        "/v3/admin/cs/config/listener/clients",
+        invalid_config_name_cases(""),
+    );
     let rights = vec![
-        missing("configs"),
+        missing_param_case("configs"),
         case("configs=x", 400, "configs must be a JSON array"),
         case("configs=[]&namespaceId=t@t", 400, "illegal characters"),
     ];
     row("POST", "/v3/admin/cs/config/rights", rights);
-    row("GET", "/v3/console/rnacos/configs/listeners", names(""));
+    row(
+        "GET",
+        "/v3/console/rnacos/configs/listeners",
+        invalid_config_name_cases(""),
+    );
     row("GET", "/v3/console/rnacos/configs/reach", reach);
-    row("GET", "/v3/console/rnacos/configs/rights", names(""));
+    row(
+        "GET",
+        "/v3/console/rnacos/configs/rights",
+        invalid_config_name_cases(""),
+    );
     let instances = vec![
-        missing("enabled"),
-        unreadable("enabled=perhaps", "boolean"),
+        missing_param_case("enabled"),
+        unparsable_value_case("enabled=perhaps", "boolean"),
         case("enabled=false", 400, "Required request parameter 'instances'"),
         case("enabled=false&instances=x", 400, "instances must be a JSON array"),
-        unreadable("enabled=false&instances=[]&seconds=soon", "long"),
+        unparsable_value_case("enabled=false&instances=[]&seconds=soon", "long"),
         case(
             "enabled=false&instances=[]&seconds=0",
             400,
@@ -199,11 +248,20 @@ pub(crate) fn rows() -> Vec<Row> {
         ),
     ];
     row("PUT", "/v3/console/rnacos/instances", instances);
-    row("PUT", "/v3/admin/cs/config/metadata", names(""));
-    let node = || vec![missing("node"), unreadable("node=one", "long")];
+    row(
+        "PUT",
+        "/v3/admin/cs/config/metadata",
+        invalid_config_name_cases(""),
+    );
+    let node = || {
+        vec![
+            missing_param_case("node"),
+            unparsable_value_case("node=one", "long"),
+        ]
+    };
     row("DELETE", "/v3/console/rnacos/members", node());
     row("POST", "/v3/console/rnacos/leader", node());
-    let mut entries = pages("");
+    let mut entries = pagination_cases("");
     entries.push(case("kind=config", 400, "expected mcpServer, agent"));
     row("GET", "/v3/console/rnacos/ai", entries);
     for path in [
@@ -212,14 +270,14 @@ pub(crate) fn rows() -> Vec<Row> {
     ] {
         let filters = vec![
             case("kind=moon", 400, "unknown resource kind"),
-            unreadable("release=x", "long"),
-            unreadable("emergency=perhaps", "boolean"),
+            unparsable_value_case("release=x", "long"),
+            unparsable_value_case("emergency=perhaps", "boolean"),
         ];
         row("GET", path, filters);
     }
     row("GET", "/v3/console/rnacos/namespaces", vec![]);
     let settings = vec![
-        missing("colour, allow or forbid"),
+        missing_param_case("colour, allow or forbid"),
         case("namespaceId=t@t&colour=red", 400, "illegal characters"),
         case("namespaceId=nosuch&colour=red", 404, "not exist"),
         case("colour=pink", 400, "expected red, orange"),
@@ -233,7 +291,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/console/rnacos/namespaces/holdings", vec![illegal()]);
     let modes = vec![
         illegal(),
-        missing("mode"),
+        missing_param_case("mode"),
         case("mode=x", 400, "expected off, warn or refuse"),
         case("mode=off&patterns=x", 400, "patterns must be a JSON array"),
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
@@ -262,8 +320,8 @@ pub(crate) fn rows() -> Vec<Row> {
         )],
     );
     let decide = vec![
-        missing("id"),
-        unreadable("id=one&action=withdraw", "long"),
+        missing_param_case("id"),
+        unparsable_value_case("id=one&action=withdraw", "long"),
         case("id=7", 400, "Required request parameter 'action'"),
         case("id=7&action=x", 400, "expected approve, reject"),
         case(
@@ -274,33 +332,33 @@ pub(crate) fn rows() -> Vec<Row> {
         case("id=7&action=withdraw", 404, "proposal not found"),
     ];
     row("PUT", proposals, decide);
-    let texts = vec![missing("id"), case("id=7", 404, "proposal not found")];
+    let texts = vec![missing_param_case("id"), case("id=7", 404, "proposal not found")];
     row("GET", "/v3/console/rnacos/proposals/texts", texts);
     let illegal = || case("namespaceId=t@t&rules=[]", 400, "illegal characters");
     row("GET", "/v3/console/rnacos/approvals", vec![illegal()]);
     let rules = vec![
         illegal(),
-        missing("rules"),
+        missing_param_case("rules"),
         case("rules=x", 400, "rules must be a JSON array"),
     ];
     row("PUT", "/v3/console/rnacos/approvals", rules);
     let hooks = "/v3/console/rnacos/webhooks";
     let number = || {
         vec![
-            missing("number"),
-            unreadable("number=one", "int"),
+            missing_param_case("number"),
+            unparsable_value_case("number=one", "int"),
             case("number=7", 404, "webhook 7 not found"),
         ]
     };
     row("GET", hooks, vec![]);
     let new = vec![
-        missing("url"),
+        missing_param_case("url"),
         case("url=ftp%3A%2F%2Fa", 400, "must start with http:// or https://"),
         case("url=http%3A%2F%2Fa&secret=x", 400, "24 to 64 bytes in base64"),
         case("url=http%3A%2F%2Fa&form=x", 400, "expected plain, dingtalk"),
         case("url=http%3A%2F%2Fa&language=x", 400, "expected en or zh"),
         case("url=http%3A%2F%2Fa&filter=x", 400, "filter must be a JSON object"),
-        unreadable("url=http%3A%2F%2Fa&on=perhaps", "boolean"),
+        unparsable_value_case("url=http%3A%2F%2Fa&on=perhaps", "boolean"),
     ];
     row("POST", hooks, new);
     row("PUT", hooks, number());
@@ -310,21 +368,25 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/console/rnacos/webhooks/deliveries", number());
     let range = case("range=year", 400, "expected hour or day");
     row("GET", "/v3/console/rnacos/trends", vec![range]);
-    let active = unreadable("active=perhaps", "boolean");
+    let active = unparsable_value_case("active=perhaps", "boolean");
     row("GET", "/v3/console/rnacos/session", vec![active]);
     for path in ["/v3/admin/cs/config/gray", "/v3/console/cs/config/gray"] {
         let right = "dataId=kept&groupName=g";
-        row("GET", path, names(""));
-        row("DELETE", path, vec![field(right, "grayName", "String")]);
+        row("GET", path, invalid_config_name_cases(""));
+        row(
+            "DELETE",
+            path,
+            vec![missing_field_case(right, "grayName", "String")],
+        );
         let publish = vec![
-            field(right, "grayName", "String"),
-            field(&format!("{right}&grayName=a"), "grayRuleExp", "String"),
-            field(
+            missing_field_case(right, "grayName", "String"),
+            missing_field_case(&format!("{right}&grayName=a"), "grayRuleExp", "String"),
+            missing_field_case(
                 &format!("{right}&grayName=a&grayRuleExp=a=b"),
                 "content",
                 "String",
             ),
-            unreadable(
+            unparsable_value_case(
                 &format!("{right}&grayName=a&grayRuleExp=a=b&content=x&grayPriority=high"),
                 "int",
             ),

@@ -1,9 +1,9 @@
 //! Invalid requests to the routes of the service registry.
 
-use super::cases::{Case, ILLEGAL, Row, case, long};
+use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
 /// Invalid service names, which every route rejects. `rest` has the other required parameters.
-fn services(rest: &str) -> Vec<Case> {
+fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
     let with = |name: &str| format!("{name}&{rest}");
     let too_long = |name: &str, max: usize| {
         format!("Param '{name}' is illegal, the param length should not exceed {max}.\r\n")
@@ -12,67 +12,71 @@ fn services(rest: &str) -> Vec<Case> {
         case(
             with("serviceName=a%20b"),
             400,
-            format!("Param 'serviceName' {ILLEGAL}"),
+            format!("Param 'serviceName' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("serviceName=%E6%9C%8D"),
             400,
-            format!("Param 'serviceName' {ILLEGAL}"),
+            format!("Param 'serviceName' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("serviceName=@@x"),
             400,
-            format!("Param 'serviceName' {ILLEGAL}"),
+            format!("Param 'serviceName' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("serviceName=g@@a@@b"),
             400,
-            format!("Param 'serviceName' {ILLEGAL}"),
+            format!("Param 'serviceName' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("serviceName=a%00"),
             400,
-            format!("Param 'serviceName' {ILLEGAL}"),
+            format!("Param 'serviceName' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
-        case(with("serviceName=g$@@s"), 400, format!("Param 'group' {ILLEGAL}")),
+        case(
+            with("serviceName=g$@@s"),
+            400,
+            format!("Param 'group' {ILLEGAL_CHARACTERS_MESSAGE}"),
+        ),
         case(
             with("serviceName=s&groupName=g/g"),
             400,
-            format!("Param 'group' {ILLEGAL}"),
+            format!("Param 'group' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("serviceName=s&namespaceId=a@b"),
             400,
-            format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+            format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
-            with(&format!("serviceName={}", long(513))),
+            with(&format!("serviceName={}", string_of_length(513))),
             400,
             too_long("serviceName", 512),
         ),
         case(
-            with(&format!("serviceName=s&groupName={}", long(129))),
+            with(&format!("serviceName=s&groupName={}", string_of_length(129))),
             400,
             too_long("group", 128),
         ),
         case(
-            with(&format!("serviceName=s&namespaceId={}", long(65))),
+            with(&format!("serviceName=s&namespaceId={}", string_of_length(65))),
             400,
             too_long("namespaceId/tenant", 64),
         ),
     ]
 }
 
-fn required(rest: &str) -> Vec<Case> {
+fn required_service_name_cases(rest: &str) -> Vec<Case> {
     let text = "Param 'serviceName' is required.";
-    let mut cases = services(rest);
+    let mut cases = invalid_service_name_cases(rest);
     cases.push(case(rest, 400, text));
     cases.push(case(format!("serviceName=%20&{rest}"), 400, text));
     cases
 }
 
 /// Invalid instance addresses, which every route rejects.
-fn instance_addresses(rest: &str) -> Vec<Case> {
+fn instance_address_cases(rest: &str) -> Vec<Case> {
     let with = |place: &str| format!("serviceName=kept&{place}&{rest}");
     let port = "Param 'port' is illegal, the value should be between 0 and 65535.\r\n";
     vec![
@@ -82,27 +86,31 @@ fn instance_addresses(rest: &str) -> Vec<Case> {
         case(with("ip=10.0.0.1&port=x"), 400, port),
         case(with("ip=10.0.0.1&port=-1"), 400, port),
         case(with("ip=10.0.0.1&port=65536"), 400, port),
-        case(with("ip=a%20b&port=1"), 400, format!("Param 'ip' {ILLEGAL}")),
         case(
-            with(&format!("ip={}&port=1", long(129))),
+            with("ip=a%20b&port=1"),
+            400,
+            format!("Param 'ip' {ILLEGAL_CHARACTERS_MESSAGE}"),
+        ),
+        case(
+            with(&format!("ip={}&port=1", string_of_length(129))),
             400,
             "Param 'ip' is illegal, the param length should not exceed 128.\r\n",
         ),
         case(
             with("ip=10.0.0.1&port=1&clusterName=c,d"),
             400,
-            format!("Param 'cluster' {ILLEGAL}"),
+            format!("Param 'cluster' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
-            with(&format!("ip=10.0.0.1&port=1&cluster={}", long(65))),
+            with(&format!("ip=10.0.0.1&port=1&cluster={}", string_of_length(65))),
             400,
             "Param 'cluster' is illegal, the param length should not exceed 64.\r\n",
         ),
     ]
 }
 
-fn instances(rest: &str) -> Vec<Case> {
-    let with = |said: &str| format!("serviceName=kept&ip=10.0.0.9&port=1&{said}&{rest}");
+fn instance_cases(rest: &str) -> Vec<Case> {
+    let with = |output: &str| format!("serviceName=kept&ip=10.0.0.9&port=1&{output}&{rest}");
     let weights = "instance format invalid: The weights range from 0.0 to 10000.0";
     let times = "Instance 'heart beat interval' must less than";
     vec![
@@ -118,7 +126,7 @@ fn instances(rest: &str) -> Vec<Case> {
         case(with("metadata=%7B%22a%22:"), 400, "metadata format incorrect:"),
         case(with("metadata=[]"), 400, "metadata format incorrect:[]"),
         case(
-            with(&format!("metadata=a={}", long(1_024))),
+            with(&format!("metadata=a={}", string_of_length(1_024))),
             400,
             "Param 'Metadata' is illegal, the param length should not exceed 1024. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
         ),
@@ -128,18 +136,18 @@ fn instances(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn lists() -> Vec<Case> {
+fn instance_list_cases() -> Vec<Case> {
     vec![
         case("serviceName=kept&udpPort=x", 400, "For input string: \"x\""),
         case(
             "serviceName=kept&clusters=a%20b",
             400,
-            format!("Param 'cluster' {ILLEGAL}"),
+            format!("Param 'cluster' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
     ]
 }
 
-fn heartbeats() -> Vec<Case> {
+fn heartbeat_cases() -> Vec<Case> {
     let with = |beat: &str| format!("serviceName=kept&beat={beat}");
     vec![
         case("serviceName=kept", 400, "Param 'ip' is required."),
@@ -164,8 +172,8 @@ fn heartbeats() -> Vec<Case> {
     ]
 }
 
-fn bound(rest: &str) -> Vec<Case> {
-    let mut cases = services(rest);
+fn missing_service_param_cases(rest: &str) -> Vec<Case> {
+    let mut cases = invalid_service_name_cases(rest);
     cases.push(case(rest, 400, "Parameter 'serviceName' is missing"));
     cases.push(case(
         format!("serviceName=%20&{rest}"),
@@ -175,13 +183,13 @@ fn bound(rest: &str) -> Vec<Case> {
     cases
 }
 
-fn settings(rest: &str) -> Vec<Case> {
-    let with = |said: &str| format!("serviceName=kept&{said}&{rest}");
+fn service_settings_cases(rest: &str) -> Vec<Case> {
+    let with = |output: &str| format!("serviceName=kept&{output}&{rest}");
     let selector = "not match any type of selector!";
     vec![
         case(with("metadata=nonsense"), 400, "metadata format incorrect:"),
         case(
-            with(&format!("metadata=a={}", long(1_024))),
+            with(&format!("metadata=a={}", string_of_length(1_024))),
             400,
             "Param 'Metadata' is illegal, the param length should not exceed 1024. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
         ),
@@ -195,7 +203,7 @@ fn settings(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn clusters() -> Vec<Case> {
+fn cluster_cases() -> Vec<Case> {
     let all = [
         ("serviceName", "kept"),
         ("clusterName", "c"),
@@ -220,7 +228,7 @@ fn clusters() -> Vec<Case> {
         case(
             with("clusterName", Some("a,b")),
             400,
-            format!("Param 'cluster' {ILLEGAL}"),
+            format!("Param 'cluster' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(with("healthChecker", Some("nope")), 400, ""),
         case(
@@ -242,8 +250,8 @@ fn clusters() -> Vec<Case> {
     cases
 }
 
-fn batches() -> Vec<Case> {
-    let with = |said: &str| format!("serviceName=kept&metadata=a=b&{said}");
+fn batch_metadata_cases() -> Vec<Case> {
+    let with = |output: &str| format!("serviceName=kept&metadata=a=b&{output}");
     let instances = "instances must be a JSON array of instances";
     vec![
         case("serviceName=kept", 400, "Param 'metadata' is required."),
@@ -255,13 +263,13 @@ fn batches() -> Vec<Case> {
         case(
             with("instances=[%7B%22ip%22:%22a%20b%22,%22port%22:1%7D]"),
             400,
-            format!("Param 'ip' {ILLEGAL}"),
+            format!("Param 'ip' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
     ]
 }
 
-fn patches() -> Vec<Case> {
-    let with = |said: &str| format!("serviceName=kept&ip=10.0.0.1&port=80&{said}");
+fn instance_patch_cases() -> Vec<Case> {
+    let with = |output: &str| format!("serviceName=kept&ip=10.0.0.1&port=80&{output}");
     vec![
         case(with("weight=x"), 400, "For input string: \"x\""),
         case(with("weight=-1"), 400, "The weights range from"),
@@ -274,7 +282,7 @@ fn patches() -> Vec<Case> {
     ]
 }
 
-fn health() -> Vec<Case> {
+fn health_update_cases() -> Vec<Case> {
     let place = "serviceName=kept&ip=10.0.0.1&port=80";
     let working = "health check is still working, service: DEFAULT_GROUP@@kept, cluster: DEFAULT";
     vec![
@@ -284,7 +292,7 @@ fn health() -> Vec<Case> {
     ]
 }
 
-fn paged(asked: &str) -> Vec<Case> {
+fn pagination_cases(asked: &str) -> Vec<Case> {
     vec![
         case(
             format!("{asked}&pageSize=1"),
@@ -305,7 +313,7 @@ fn paged(asked: &str) -> Vec<Case> {
     ]
 }
 
-fn switches() -> Vec<Case> {
+fn switch_cases() -> Vec<Case> {
     let set = |entry: &str, value: &str| format!("entry={entry}&value={value}");
     vec![
         case("value=1", 400, "Parameter 'entry' is missing"),
@@ -327,8 +335,8 @@ fn switches() -> Vec<Case> {
     ]
 }
 
-fn row(verb: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> Row {
-    Row {
+fn row(verb: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> RouteCases {
+    RouteCases {
         verb,
         path,
         reads: true,
@@ -336,8 +344,8 @@ fn row(verb: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> Row {
     }
 }
 
-fn row_without_parameters(path: &'static str) -> Row {
-    Row {
+fn row_without_parameters(path: &'static str) -> RouteCases {
+    RouteCases {
         verb: "GET",
         path,
         reads: false,
@@ -346,7 +354,7 @@ fn row_without_parameters(path: &'static str) -> Row {
 }
 
 /// The invalid requests of all service registry routes.
-pub(crate) fn rows() -> Vec<Row> {
+pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
     let instance = "/v1/ns/instance";
     let place = "ip=10.0.0.1&port=80";
     let batch = "/v1/ns/instance/metadata/batch";
@@ -360,7 +368,7 @@ pub(crate) fn rows() -> Vec<Row> {
         case(
             "key=a%20b%23%23g@@s",
             400,
-            format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+            format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
     ];
     let not_there = vec![case(
@@ -372,42 +380,89 @@ pub(crate) fn rows() -> Vec<Row> {
         row(
             "POST",
             instance,
-            vec![required(place), instance_addresses(""), instances("")],
+            vec![
+                required_service_name_cases(place),
+                instance_address_cases(""),
+                instance_cases(""),
+            ],
         ),
-        row("DELETE", instance, vec![required(place), instance_addresses("")]),
+        row(
+            "DELETE",
+            instance,
+            vec![required_service_name_cases(place), instance_address_cases("")],
+        ),
         row(
             "PUT",
             instance,
-            vec![required(place), instance_addresses(""), instances(""), not_there],
+            vec![
+                required_service_name_cases(place),
+                instance_address_cases(""),
+                instance_cases(""),
+                not_there,
+            ],
         ),
         row(
             "PATCH",
             instance,
-            vec![required(place), instance_addresses(""), patches()],
+            vec![
+                required_service_name_cases(place),
+                instance_address_cases(""),
+                instance_patch_cases(),
+            ],
         ),
-        row("GET", instance, vec![required(place), instance_addresses("")]),
-        row("GET", "/v1/ns/instance/list", vec![required(""), lists()]),
-        row("PUT", "/v1/ns/instance/beat", vec![required(place), heartbeats()]),
+        row(
+            "GET",
+            instance,
+            vec![required_service_name_cases(place), instance_address_cases("")],
+        ),
+        row(
+            "GET",
+            "/v1/ns/instance/list",
+            vec![required_service_name_cases(""), instance_list_cases()],
+        ),
+        row(
+            "PUT",
+            "/v1/ns/instance/beat",
+            vec![required_service_name_cases(place), heartbeat_cases()],
+        ),
         row("GET", "/v1/ns/instance/statuses", vec![statuses]),
-        row("PUT", batch, vec![required("metadata=a=b"), batches()]),
-        row("DELETE", batch, vec![required("metadata=a=b"), batches()]),
-        row("PUT", "/v1/ns/cluster", vec![clusters()]),
+        row(
+            "PUT",
+            batch,
+            vec![
+                required_service_name_cases("metadata=a=b"),
+                batch_metadata_cases(),
+            ],
+        ),
+        row(
+            "DELETE",
+            batch,
+            vec![
+                required_service_name_cases("metadata=a=b"),
+                batch_metadata_cases(),
+            ],
+        ),
+        row("PUT", "/v1/ns/cluster", vec![cluster_cases()]),
     ];
     for path in ["/v1/ns/health", "/v1/ns/health/instance"] {
         rows.push(row(
             "PUT",
             path,
-            vec![required(place), instance_addresses("healthy=true"), health()],
+            vec![
+                required_service_name_cases(place),
+                instance_address_cases("healthy=true"),
+                health_update_cases(),
+            ],
         ));
     }
-    rows.extend(services_and_lists());
-    rows.extend(v2_rows());
-    rows.extend(clients());
-    rows.extend(operator());
+    rows.extend(service_route_cases());
+    rows.extend(v2_route_cases());
+    rows.extend(client_route_cases());
+    rows.extend(operator_route_cases());
     rows
 }
 
-fn services_and_lists() -> Vec<Row> {
+fn service_route_cases() -> Vec<RouteCases> {
     let service = "/v1/ns/service";
     let float = vec![case(
         "serviceName=s&protectThreshold=x",
@@ -447,18 +502,18 @@ fn services_and_lists() -> Vec<Row> {
         case(
             "pageNo=1&pageSize=1&groupName=g$",
             400,
-            format!("Param 'group' {ILLEGAL}"),
+            format!("Param 'group' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             "pageNo=1&pageSize=1&namespaceId=a@",
             400,
-            format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+            format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
     ];
     let names = vec![case(
         "namespaceId=a@",
         400,
-        format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+        format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
     )];
     let catalog = "serviceName=kept&clusterName=DEFAULT";
     let not_found = vec![
@@ -482,42 +537,63 @@ fn services_and_lists() -> Vec<Row> {
     let found = vec![case(
         "pageNo=1&pageSize=1&namespaceId=a@",
         400,
-        format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+        format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
     )];
     vec![
-        row("POST", service, vec![bound(""), settings(""), exists, float]),
+        row(
+            "POST",
+            service,
+            vec![
+                missing_service_param_cases(""),
+                service_settings_cases(""),
+                exists,
+                float,
+            ],
+        ),
         row(
             "PUT",
             service,
             vec![
-                required("protectThreshold=1"),
-                settings("protectThreshold=1"),
+                required_service_name_cases("protectThreshold=1"),
+                service_settings_cases("protectThreshold=1"),
                 update,
             ],
         ),
-        row("DELETE", service, vec![bound(""), delete]),
-        row("GET", service, vec![bound(""), detail]),
+        row("DELETE", service, vec![missing_service_param_cases(""), delete]),
+        row("GET", service, vec![missing_service_param_cases(""), detail]),
         row("GET", "/v1/ns/service/list", vec![list]),
         row("GET", "/v1/ns/service/names", vec![names]),
         row(
             "GET",
             "/v1/ns/service/subscribers",
-            vec![required(""), subscribers()],
+            vec![required_service_name_cases(""), subscriber_cases()],
         ),
-        row("GET", "/v1/ns/catalog/service", vec![bound(""), never]),
-        row("GET", "/v1/ns/catalog/instances", vec![paged(catalog), not_found]),
-        row("GET", "/v1/ns/catalog/services", vec![paged(""), found]),
+        row(
+            "GET",
+            "/v1/ns/catalog/service",
+            vec![missing_service_param_cases(""), never],
+        ),
+        row(
+            "GET",
+            "/v1/ns/catalog/instances",
+            vec![pagination_cases(catalog), not_found],
+        ),
+        row(
+            "GET",
+            "/v1/ns/catalog/services",
+            vec![pagination_cases(""), found],
+        ),
         row_without_parameters("/v1/ns/service/selector/types"),
         row_without_parameters("/v1/ns/health/checkers"),
         row_without_parameters("/v1/ns/health/server"),
     ]
 }
 
-fn subscribers() -> Vec<Case> {
+fn subscriber_cases() -> Vec<Case> {
     vec![case("serviceName=kept&pageNo=x", 400, "For input string: \"x\"")]
 }
 
-fn operator() -> Vec<Row> {
+fn operator_route_cases() -> Vec<RouteCases> {
     let client = || {
         vec![
             case("port=1", 400, "Parameter 'ip' is missing"),
@@ -534,8 +610,8 @@ fn operator() -> Vec<Row> {
     vec![
         row("GET", "/v1/ns/operator/metrics", vec![broken()]),
         row("GET", "/v1/ns/ops/metrics", vec![broken()]),
-        row("PUT", "/v1/ns/operator/switches", vec![switches()]),
-        row("PUT", "/v1/ns/ops/switches", vec![switches()]),
+        row("PUT", "/v1/ns/operator/switches", vec![switch_cases()]),
+        row("PUT", "/v1/ns/ops/switches", vec![switch_cases()]),
         row("GET", "/v1/ns/operator/push/state", vec![broken()]),
         row("GET", "/v1/ns/ops/push/state", vec![broken()]),
         row("GET", "/v1/ns/operator/distro/client", vec![client()]),
@@ -550,7 +626,7 @@ fn operator() -> Vec<Row> {
 }
 
 /// Routes of API v2 that list clients of the registry.
-fn clients() -> Vec<Row> {
+fn client_route_cases() -> Vec<RouteCases> {
     let of_one = || {
         vec![
             case("", 400, "Required request parameter 'clientId'"),
@@ -559,7 +635,7 @@ fn clients() -> Vec<Row> {
         ]
     };
     let of_service = || {
-        let mut cases = services("ip=10.0.0.1&port=80");
+        let mut cases = invalid_service_name_cases("ip=10.0.0.1&port=80");
         cases.push(case("", 400, "Required request parameter 'serviceName'"));
         cases.push(case(
             "serviceName=kept&port=x",
@@ -584,7 +660,7 @@ fn clients() -> Vec<Row> {
 }
 
 /// The invalid requests of the service registry routes, with errors in the format of API v2.
-fn v2_rows() -> Vec<Row> {
+fn v2_route_cases() -> Vec<RouteCases> {
     let instance = "/v2/ns/instance";
     let service = "/v2/ns/service";
     let place = "ip=10.0.0.1&port=80";
@@ -594,8 +670,8 @@ fn v2_rows() -> Vec<Row> {
         vec![case("serviceName=kept&ip=a&port=x", 400, text)]
     };
     let weight = || {
-        let said = format!("serviceName=kept&{place}&weight=20000");
-        vec![case(said, 400, "The weights range from 0.0 to 10000.0")]
+        let output = format!("serviceName=kept&{place}&weight=20000");
+        vec![case(output, 400, "The weights range from 0.0 to 10000.0")]
     };
     let unknown = |status| vec![case("serviceName=never", status, "\"code\":21008")];
     let exists = vec![case("serviceName=kept", 400, "\"code\":21007")];
@@ -631,34 +707,58 @@ fn v2_rows() -> Vec<Row> {
         row(
             "POST",
             instance,
-            vec![no_service(place), services(place), port(), weight()],
+            vec![
+                no_service(place),
+                invalid_service_name_cases(place),
+                port(),
+                weight(),
+            ],
         ),
         row(
             "PUT",
             instance,
-            vec![no_service(place), services(place), port(), weight()],
+            vec![
+                no_service(place),
+                invalid_service_name_cases(place),
+                port(),
+                weight(),
+            ],
         ),
         row(
             "DELETE",
             instance,
-            vec![no_service(place), services(place), port()],
+            vec![no_service(place), invalid_service_name_cases(place), port()],
         ),
         row(
             "PATCH",
             instance,
-            vec![unweighed, no_service(weighed), services(weighed), weight()],
+            vec![
+                unweighed,
+                no_service(weighed),
+                invalid_service_name_cases(weighed),
+                weight(),
+            ],
         ),
         row("GET", "/v2/ns/instance/statuses/{key}", vec![ungrouped]),
         row(
             "GET",
             instance,
-            vec![no_service(place), services(place), port(), absent],
+            vec![
+                no_service(place),
+                invalid_service_name_cases(place),
+                port(),
+                absent,
+            ],
         ),
-        row("GET", "/v2/ns/instance/list", vec![no_service(""), services("")]),
+        row(
+            "GET",
+            "/v2/ns/instance/list",
+            vec![no_service(""), invalid_service_name_cases("")],
+        ),
         row(
             "PUT",
             "/v2/ns/instance/beat",
-            vec![no_service(place), services(place)],
+            vec![no_service(place), invalid_service_name_cases(place)],
         ),
         row(
             "PUT",
@@ -673,19 +773,38 @@ fn v2_rows() -> Vec<Row> {
         row(
             "POST",
             service,
-            vec![no_service(""), services(""), exists, threshold()],
+            vec![
+                no_service(""),
+                invalid_service_name_cases(""),
+                exists,
+                threshold(),
+            ],
         ),
         row(
             "PUT",
             service,
-            vec![no_service(""), services(""), unknown(400), threshold()],
+            vec![
+                no_service(""),
+                invalid_service_name_cases(""),
+                unknown(400),
+                threshold(),
+            ],
         ),
         row(
             "DELETE",
             service,
-            vec![no_service(""), services(""), unknown(400), not_empty],
+            vec![
+                no_service(""),
+                invalid_service_name_cases(""),
+                unknown(400),
+                not_empty,
+            ],
         ),
-        row("GET", service, vec![no_service(""), services(""), unknown(400)]),
+        row(
+            "GET",
+            service,
+            vec![no_service(""), invalid_service_name_cases(""), unknown(400)],
+        ),
         row("GET", "/v2/ns/service/list", vec![page]),
         row(
             "GET",

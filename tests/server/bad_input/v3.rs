@@ -1,10 +1,10 @@
 //! Invalid requests to those routes of API v2 and v3 that have no equivalent in the registry of v1: configs, imports,
 //! quotas and the cluster.
 
-use super::cases::{Case, ILLEGAL, Row, case, long};
+use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
-fn row(verb: &'static str, path: &'static str, cases: Vec<Case>) -> Row {
-    Row {
+fn row(verb: &'static str, path: &'static str, cases: Vec<Case>) -> RouteCases {
+    RouteCases {
         verb,
         path,
         reads: true,
@@ -13,66 +13,66 @@ fn row(verb: &'static str, path: &'static str, cases: Vec<Case>) -> Row {
 }
 
 /// Builds a case for a missing form field.
-pub(crate) fn field(input: &str, name: &str, kind: &str) -> Case {
+pub(crate) fn missing_field_case(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("\"data\":\"Required parameter '{name}' type {kind} is not present\"");
     case(input, 400, text)
 }
 
 /// Builds a case for a missing parameter of a controller method.
-fn parameter(input: &str, name: &str, kind: &str) -> Case {
+fn missing_param_case(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type {kind} is not present");
     case(input, 400, text)
 }
 
 /// Invalid numbers and lists. API v3 reports them as a server error (500) with the reason in the message.
-pub(crate) fn unreadable(input: &str, kind: &str) -> Case {
+pub(crate) fn unparsable_value_case(input: &str, kind: &str) -> Case {
     case(input, 500, format!(" is not a valid {kind}\",\"data\":null"))
 }
 
 /// Invalid config names, which every route rejects.
-pub(crate) fn names(rest: &str) -> Vec<Case> {
+pub(crate) fn invalid_config_name_cases(rest: &str) -> Vec<Case> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![
-        field(&with("groupName=g"), "dataId", "String"),
-        field(&with("dataId=kept"), "groupName", "String"),
-        field(&with("dataId=&groupName=g"), "dataId", "String"),
+        missing_field_case(&with("groupName=g"), "dataId", "String"),
+        missing_field_case(&with("dataId=kept"), "groupName", "String"),
+        missing_field_case(&with("dataId=&groupName=g"), "dataId", "String"),
         case(
             with("dataId=a%20b&groupName=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL}"),
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=kept&groupName=g/g"),
             400,
-            format!("Param 'group' {ILLEGAL}"),
+            format!("Param 'group' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
             with("dataId=kept&groupName=g&namespaceId=t@t"),
             400,
-            format!("Param 'namespaceId/tenant' {ILLEGAL}"),
+            format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
         case(
-            with(&format!("dataId={}&groupName=g", long(257))),
+            with(&format!("dataId={}&groupName=g", string_of_length(257))),
             400,
             "should not exceed 256",
         ),
     ]
 }
 
-fn with(mut cases: Vec<Case>, more: impl IntoIterator<Item = Case>) -> Vec<Case> {
+fn extend_cases(mut cases: Vec<Case>, more: impl IntoIterator<Item = Case>) -> Vec<Case> {
     cases.extend(more);
     cases
 }
 
-fn publish() -> Vec<Case> {
+fn publish_cases() -> Vec<Case> {
     let right = "dataId=kept&groupName=g";
-    with(
-        names("content=changed"),
+    extend_cases(
+        invalid_config_name_cases("content=changed"),
         [
-            field(right, "content", "String"),
-            field(&format!("{right}&content=%20"), "content", "String"),
+            missing_field_case(right, "content", "String"),
+            missing_field_case(&format!("{right}&content=%20"), "content", "String"),
             case(
-                format!("{right}&content=x&tag={}", long(17)),
+                format!("{right}&content=x&tag={}", string_of_length(17)),
                 400,
                 "too long tag, over 16",
             ),
@@ -82,7 +82,7 @@ fn publish() -> Vec<Case> {
                 "too much config_tags",
             ),
             case(
-                format!("{right}&content=x&casMd5={}", long(32)),
+                format!("{right}&content=x&casMd5={}", string_of_length(32)),
                 500,
                 "\"code\":20005",
             ),
@@ -90,7 +90,7 @@ fn publish() -> Vec<Case> {
     )
 }
 
-pub(crate) fn pages(right: &str) -> Vec<Case> {
+pub(crate) fn pagination_cases(right: &str) -> Vec<Case> {
     let with = |page: &str| format!("{right}&{page}");
     vec![
         case(
@@ -103,33 +103,33 @@ pub(crate) fn pages(right: &str) -> Vec<Case> {
             400,
             "'pageSize' should be positive integer, current is -1",
         ),
-        unreadable(&with("pageNo=x"), "int"),
+        unparsable_value_case(&with("pageNo=x"), "int"),
     ]
 }
 
-fn ids() -> Vec<Case> {
+fn id_list_cases() -> Vec<Case> {
     vec![
-        parameter("", "ids", "List"),
-        unreadable("ids=1,x", "java.util.List"),
+        missing_param_case("", "ids", "List"),
+        unparsable_value_case("ids=1,x", "java.util.List"),
     ]
 }
 
 /// Invalid requests for atomic changes of several configs.
-fn batch_changes() -> Vec<Case> {
+fn batch_change_cases() -> Vec<Case> {
     let unreadable = "changes must be a JSON array of changes";
     vec![
-        parameter("", "changes", "String"),
+        missing_param_case("", "changes", "String"),
         case("changes=x", 400, unreadable),
         case("changes=[1]", 400, unreadable),
     ]
 }
 
 /// The two sets of routes for configs: one for administration tools, one for consoles.
-fn configs() -> Vec<Row> {
+fn config_route_cases() -> Vec<RouteCases> {
     let right = "dataId=kept&groupName=g";
     let mut rows = Vec::new();
     for path in ["/v3/admin/cs/config/batch", "/v3/console/cs/config/batch"] {
-        rows.push(row("POST", path, batch_changes()));
+        rows.push(row("POST", path, batch_change_cases()));
     }
     let routes: [[&'static str; 12]; 2] = [
         [
@@ -166,7 +166,7 @@ fn configs() -> Vec<Row> {
         "/v3/admin/cs/config/names",
         vec![
             case("search=x", 400, "invalid search : x"),
-            case("namespaceId=a%20b", 400, ILLEGAL),
+            case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
         ],
     ));
     for [
@@ -185,11 +185,11 @@ fn configs() -> Vec<Row> {
     ] in routes
     {
         let search = || {
-            with(
-                pages(""),
+            extend_cases(
+                pagination_cases(""),
                 [
                     case("search=x", 400, "invalid search : x"),
-                    case("namespaceId=a%20b", 400, ILLEGAL),
+                    case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
                 ],
             )
         };
@@ -199,59 +199,73 @@ fn configs() -> Vec<Row> {
             "namespaceId"
         };
         rows.extend([
-            row("GET", config, names("")),
-            row("POST", config, publish()),
-            row("DELETE", config, names("")),
-            row("GET", beta, names("")),
-            row("DELETE", beta, names("")),
-            row("GET", listener, names("")),
+            row("GET", config, invalid_config_name_cases("")),
+            row("POST", config, publish_cases()),
+            row("DELETE", config, invalid_config_name_cases("")),
+            row("GET", beta, invalid_config_name_cases("")),
+            row("DELETE", beta, invalid_config_name_cases("")),
+            row("GET", listener, invalid_config_name_cases("")),
             row("GET", list, search()),
-            row("DELETE", batch, ids()),
-            row("GET", address, vec![parameter("", "ip", "String")]),
+            row("DELETE", batch, id_list_cases()),
+            row("GET", address, vec![missing_param_case("", "ip", "String")]),
             row(
                 "GET",
                 row_of,
-                with(
-                    names("nid=1"),
+                extend_cases(
+                    invalid_config_name_cases("nid=1"),
                     [
-                        parameter(right, "nid", "Long"),
-                        unreadable(&format!("{right}&nid=x"), "java.lang.Long"),
+                        missing_param_case(right, "nid", "Long"),
+                        unparsable_value_case(&format!("{right}&nid=x"), "java.lang.Long"),
                         case(format!("{right}&nid=999999999"), 400, "Source must not be null"),
                     ],
                 ),
             ),
-            row("GET", rows_of, with(names(""), pages(right))),
+            row(
+                "GET",
+                rows_of,
+                extend_cases(invalid_config_name_cases(""), pagination_cases(right)),
+            ),
             row(
                 "GET",
                 previous,
-                with(names("id=1"), [parameter(right, "id", "Long")]),
+                extend_cases(
+                    invalid_config_name_cases("id=1"),
+                    [missing_param_case(right, "id", "Long")],
+                ),
             ),
-            row("GET", of_namespace, vec![parameter("", "namespaceId", "String")]),
+            row(
+                "GET",
+                of_namespace,
+                vec![missing_param_case("", "namespaceId", "String")],
+            ),
             row(
                 "GET",
                 export,
                 vec![
-                    unreadable("ids=x", "java.util.List"),
-                    case("namespaceId=a%20b", 400, ILLEGAL),
+                    unparsable_value_case("ids=x", "java.util.List"),
+                    case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
                 ],
             ),
             row(
                 "POST",
                 clone,
                 vec![
-                    parameter("", target, "String"),
+                    missing_param_case("", target, "String"),
                     case("namespaceId=kept", 400, "the request body must be a JSON array"),
-                    case("namespaceId=a%20b", 400, ILLEGAL),
+                    case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
                 ],
             ),
         ]);
     }
     let export = vec![
-        parameter("", "ids", "String"),
-        unreadable("ids=x", "java.util.List"),
+        missing_param_case("", "ids", "String"),
+        unparsable_value_case("ids=x", "java.util.List"),
     ];
     rows.push(row("POST", "/v3/console/cs/config/export2", export));
-    let search = with(pages(""), [case("search=x", 400, "invalid search : x")]);
+    let search = extend_cases(
+        pagination_cases(""),
+        [case("search=x", 400, "invalid search : x")],
+    );
     rows.push(row("GET", "/v3/console/cs/config/searchDetail", search));
     rows.push(row(
         "GET",
@@ -262,25 +276,29 @@ fn configs() -> Vec<Row> {
                 400,
                 "caused: Required parameter 'dataId' type String is not present;",
             ),
-            case("dataId=a%20b&groupName=g", 400, ILLEGAL),
-            case(format!("{right}&tag={}", long(17)), 400, "too long tag"),
+            case("dataId=a%20b&groupName=g", 400, ILLEGAL_CHARACTERS_MESSAGE),
+            case(
+                format!("{right}&tag={}", string_of_length(17)),
+                400,
+                "too long tag",
+            ),
             case(format!("{right}&consistency=x"), 400, "invalid consistency : x"),
         ],
     ));
     // Without a file there is nothing to import. This is reported with status 200, as in Nacos.
     for path in ["/v3/admin/cs/config/import", "/v3/console/cs/config/import"] {
-        rows.push(Row {
+        rows.push(RouteCases {
             reads: false,
             ..row(
                 "POST",
                 path,
                 vec![
                     case("", 200, "\"code\":100005"),
-                    unreadable(
+                    unparsable_value_case(
                         "policy=x",
                         "com.alibaba.nacos.config.server.model.SameConfigPolicy",
                     ),
-                    case("namespaceId=a%20b", 400, ILLEGAL),
+                    case("namespaceId=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
                 ],
             )
         });
@@ -288,16 +306,16 @@ fn configs() -> Vec<Row> {
     rows
 }
 
-fn configs_v2() -> Vec<Row> {
+fn v2_config_route_cases() -> Vec<RouteCases> {
     let right = "dataId=kept&group=g";
     let missing = |rest: &str| {
         vec![
-            parameter(&format!("group=g&{rest}"), "dataId", "String"),
-            parameter(&format!("dataId=kept&{rest}"), "group", "String"),
+            missing_param_case(&format!("group=g&{rest}"), "dataId", "String"),
+            missing_param_case(&format!("dataId=kept&{rest}"), "group", "String"),
             case(
                 format!("dataId=a%20b&group=g&{rest}"),
                 400,
-                format!("Param 'dataId' {ILLEGAL}"),
+                format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
             ),
         ]
     };
@@ -305,16 +323,20 @@ fn configs_v2() -> Vec<Row> {
         row(
             "GET",
             "/v2/cs/config",
-            with(missing(""), [case("dataId=gone&group=g", 404, "\"code\":20004")]),
+            extend_cases(missing(""), [case("dataId=gone&group=g", 404, "\"code\":20004")]),
         ),
         row(
             "POST",
             "/v2/cs/config",
             vec![
-                field("group=g&content=x", "dataId", "String"),
-                field("dataId=kept&content=x", "group", "String"),
-                field(right, "content", "String"),
-                case("dataId=kept&group=a%20b&content=x", 400, ILLEGAL),
+                missing_field_case("group=g&content=x", "dataId", "String"),
+                missing_field_case("dataId=kept&content=x", "group", "String"),
+                missing_field_case(right, "content", "String"),
+                case(
+                    "dataId=kept&group=a%20b&content=x",
+                    400,
+                    ILLEGAL_CHARACTERS_MESSAGE,
+                ),
             ],
         ),
         row("DELETE", "/v2/cs/config", missing("")),
@@ -322,8 +344,8 @@ fn configs_v2() -> Vec<Row> {
             "GET",
             "/v2/cs/config/searchDetail",
             vec![
-                parameter("group=&pageNo=1&pageSize=1", "dataId", "String"),
-                parameter("dataId=&group=&pageSize=1", "pageNo", "int"),
+                missing_param_case("group=&pageNo=1&pageSize=1", "dataId", "String"),
+                missing_param_case("dataId=&group=&pageSize=1", "pageNo", "int"),
                 case(
                     "dataId=&group=&pageNo=1&pageSize=1&search=x",
                     400,
@@ -334,30 +356,33 @@ fn configs_v2() -> Vec<Row> {
         row(
             "GET",
             "/v2/cs/history",
-            with(missing("nid=1"), [parameter(right, "nid", "Long")]),
+            extend_cases(missing("nid=1"), [missing_param_case(right, "nid", "Long")]),
         ),
         row(
             "GET",
             "/v2/cs/history/list",
-            with(
+            extend_cases(
                 missing(""),
-                [unreadable(&format!("{right}&pageNo=x"), "java.lang.Integer")],
+                [unparsable_value_case(
+                    &format!("{right}&pageNo=x"),
+                    "java.lang.Integer",
+                )],
             ),
         ),
         row(
             "GET",
             "/v2/cs/history/previous",
-            with(missing("id=1"), [parameter(right, "id", "Long")]),
+            extend_cases(missing("id=1"), [missing_param_case(right, "id", "Long")]),
         ),
         row(
             "GET",
             "/v2/cs/history/configs",
-            vec![parameter("", "namespaceId", "String")],
+            vec![missing_param_case("", "namespaceId", "String")],
         ),
     ]
 }
 
-fn namespaces() -> Vec<Row> {
+fn namespace_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
     for (path, exists, new) in [
         (
@@ -372,7 +397,7 @@ fn namespaces() -> Vec<Row> {
         ),
     ] {
         let name = "\"data\":\"required parameter 'namespaceName' is missing\"";
-        let id = || parameter("", "namespaceId", "String");
+        let id = || missing_param_case("", "namespaceId", "String");
         let is_console = new == "customNamespaceId";
         // Console routes return the error code of a filter.
         let code = if is_console {
@@ -387,7 +412,7 @@ fn namespaces() -> Vec<Row> {
                 vec![id(), case("namespaceId=gone", 404, "\"code\":22001")],
             ),
             row("DELETE", path, vec![id()]),
-            row("GET", exists, vec![parameter("", new, "String")]),
+            row("GET", exists, vec![missing_param_case("", new, "String")]),
             row("PUT", path, vec![id(), case("namespaceId=kept", 400, name)]),
             row(
                 "POST",
@@ -405,29 +430,37 @@ fn namespaces() -> Vec<Row> {
 }
 
 /// Invalid names of an instance, or only of a service.
-fn instance_names(rest: &str) -> Vec<Case> {
+fn invalid_instance_name_cases(rest: &str) -> Vec<Case> {
     let with = |input: &str| format!("{input}&{rest}");
     vec![
-        field(&with("ip=10.0.0.1&port=80"), "serviceName", "String"),
-        field(&with("serviceName=kept&port=80"), "ip", "String"),
-        field(&with("serviceName=kept&ip=10.0.0.1"), "port", "Integer"),
+        missing_field_case(&with("ip=10.0.0.1&port=80"), "serviceName", "String"),
+        missing_field_case(&with("serviceName=kept&port=80"), "ip", "String"),
+        missing_field_case(&with("serviceName=kept&ip=10.0.0.1"), "port", "Integer"),
         case(
             with("serviceName=kept&ip=10.0.0.1&port=x"),
             400,
             "Param 'port' is illegal, the value should be between 0 and 65535.\r\n",
         ),
-        case(with("serviceName=a%20b&ip=10.0.0.1&port=80"), 400, ILLEGAL),
+        case(
+            with("serviceName=a%20b&ip=10.0.0.1&port=80"),
+            400,
+            ILLEGAL_CHARACTERS_MESSAGE,
+        ),
     ]
 }
 
-pub(crate) fn services(rest: &str) -> Vec<Case> {
+pub(crate) fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
     vec![
-        field(rest, "serviceName", "String"),
-        case(format!("serviceName=a%20b&{rest}"), 400, ILLEGAL),
+        missing_field_case(rest, "serviceName", "String"),
+        case(
+            format!("serviceName=a%20b&{rest}"),
+            400,
+            ILLEGAL_CHARACTERS_MESSAGE,
+        ),
     ]
 }
 
-fn naming() -> Vec<Row> {
+fn naming_route_cases() -> Vec<RouteCases> {
     let weight = || {
         case(
             "serviceName=kept&ip=10.0.0.1&port=80&weight=10001",
@@ -441,31 +474,39 @@ fn naming() -> Vec<Row> {
         row(
             "POST",
             "/v3/client/ns/instance",
-            with(instance_names(""), [weight()]),
+            extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row("DELETE", "/v3/client/ns/instance", instance_names("")),
-        row("GET", "/v3/client/ns/instance/list", services("")),
+        row(
+            "DELETE",
+            "/v3/client/ns/instance",
+            invalid_instance_name_cases(""),
+        ),
+        row(
+            "GET",
+            "/v3/client/ns/instance/list",
+            invalid_service_name_cases(""),
+        ),
         row(
             "POST",
             "/v3/admin/ns/instance",
-            with(instance_names(""), [weight()]),
+            extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row("DELETE", "/v3/admin/ns/instance", instance_names("")),
+        row("DELETE", "/v3/admin/ns/instance", invalid_instance_name_cases("")),
         row(
             "PUT",
             "/v3/admin/ns/instance",
-            with(instance_names(""), [weight()]),
+            extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
         row(
             "PUT",
             "/v3/console/ns/instance",
-            with(instance_names(""), [weight()]),
+            extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
         row(
             "DELETE",
             "/v3/console/ns/instance",
-            with(
-                instance_names(""),
+            extend_cases(
+                invalid_instance_name_cases(""),
                 [
                     case("serviceName=kept&ip=10.0.0.1&port=80", 400, "only supports"),
                     case(
@@ -479,15 +520,15 @@ fn naming() -> Vec<Row> {
         row(
             "PUT",
             "/v3/admin/ns/instance/partial",
-            with(instance_names(""), [weight()]),
+            extend_cases(invalid_instance_name_cases(""), [weight()]),
         ),
-        row("GET", "/v3/admin/ns/instance", instance_names("")),
+        row("GET", "/v3/admin/ns/instance", invalid_instance_name_cases("")),
         row(
             "PUT",
             "/v3/admin/ns/health/instance",
-            with(
-                instance_names("healthy=true"),
-                [field(
+            extend_cases(
+                invalid_instance_name_cases("healthy=true"),
+                [missing_field_case(
                     "serviceName=kept&ip=10.0.0.1&port=80",
                     "healthy",
                     "Boolean",
@@ -498,15 +539,15 @@ fn naming() -> Vec<Row> {
             "PUT",
             "/v3/admin/ns/ops/switches",
             vec![
-                field("value=1", "entry", "String"),
-                field("entry=pushEnabled", "value", "String"),
+                missing_field_case("value=1", "entry", "String"),
+                missing_field_case("entry=pushEnabled", "value", "String"),
             ],
         ),
     ];
     for verb in ["PUT", "DELETE"] {
-        let cases = with(
-            services("metadata=a=b"),
-            [field("serviceName=kept", "metadata", "String")],
+        let cases = extend_cases(
+            invalid_service_name_cases("metadata=a=b"),
+            [missing_field_case("serviceName=kept", "metadata", "String")],
         );
         rows.push(row(verb, "/v3/admin/ns/instance/metadata/batch", cases));
     }
@@ -530,8 +571,8 @@ fn naming() -> Vec<Row> {
             row(
                 "POST",
                 service,
-                with(
-                    services(""),
+                extend_cases(
+                    invalid_service_name_cases(""),
                     [
                         case(
                             "serviceName=new&selector=%7B%22type%22:%22x%22%7D",
@@ -545,30 +586,46 @@ fn naming() -> Vec<Row> {
             row(
                 "PUT",
                 service,
-                with(services(""), [case("serviceName=gone", 400, "\"code\":21008")]),
+                extend_cases(
+                    invalid_service_name_cases(""),
+                    [case("serviceName=gone", 400, "\"code\":21008")],
+                ),
             ),
             row(
                 "DELETE",
                 service,
-                with(services(""), [case("serviceName=gone", 400, "\"code\":21008")]),
+                extend_cases(
+                    invalid_service_name_cases(""),
+                    [case("serviceName=gone", 400, "\"code\":21008")],
+                ),
             ),
-            row("GET", service, services("")),
-            row("GET", list, pages("")),
-            row("GET", subscribers, with(services(""), pages("serviceName=kept"))),
+            row("GET", service, invalid_service_name_cases("")),
+            row("GET", list, pagination_cases("")),
+            row(
+                "GET",
+                subscribers,
+                extend_cases(
+                    invalid_service_name_cases(""),
+                    pagination_cases("serviceName=kept"),
+                ),
+            ),
             row(
                 "GET",
                 instances,
-                with(services(""), [case("serviceName=gone", 404, "\"code\":30000")]),
+                extend_cases(
+                    invalid_service_name_cases(""),
+                    [case("serviceName=gone", 404, "\"code\":30000")],
+                ),
             ),
             row(
                 "PUT",
                 cluster,
-                with(
-                    services(checked),
+                extend_cases(
+                    invalid_service_name_cases(checked),
                     [
-                        field("serviceName=kept", "clusterName", "String"),
-                        field("serviceName=kept&clusterName=c", "checkPort", "Integer"),
-                        field(
+                        missing_field_case("serviceName=kept", "clusterName", "String"),
+                        missing_field_case("serviceName=kept&clusterName=c", "checkPort", "Integer"),
+                        missing_field_case(
                             "serviceName=kept&clusterName=c&checkPort=1",
                             "useInstancePort4Check",
                             "Boolean",
@@ -587,7 +644,7 @@ fn naming() -> Vec<Row> {
             "GET",
             path,
             vec![
-                parameter("", "clientId", "String"),
+                missing_param_case("", "clientId", "String"),
                 case("clientId=gone", 404, "\"code\":20004"),
             ],
         ));
@@ -596,17 +653,17 @@ fn naming() -> Vec<Row> {
         "/v3/admin/ns/client/service/publisher/list",
         "/v3/admin/ns/client/service/subscriber/list",
     ] {
-        rows.push(row("GET", path, services("")));
+        rows.push(row("GET", path, invalid_service_name_cases("")));
     }
     rows.push(row(
         "GET",
         "/v3/admin/ns/client/distro",
-        vec![parameter("port=1", "ip", "String")],
+        vec![missing_param_case("port=1", "ip", "String")],
     ));
     rows
 }
 
-fn cluster() -> Vec<Row> {
+fn cluster_route_cases() -> Vec<RouteCases> {
     let mut rows = vec![
         row(
             "GET",
@@ -660,8 +717,8 @@ fn cluster() -> Vec<Row> {
         "PUT",
         "/v3/admin/core/ops/log",
         vec![
-            field("logLevel=INFO", "Log name", "String"),
-            field("logName=core", "Log level", "String"),
+            missing_field_case("logLevel=INFO", "Log name", "String"),
+            missing_field_case("logName=core", "Log level", "String"),
             case("logName=core&logLevel=x", 400, "invalid log level"),
         ],
     ));
@@ -670,8 +727,8 @@ fn cluster() -> Vec<Row> {
             "PUT",
             path,
             vec![
-                parameter("logLevel=INFO", "logName", "String"),
-                parameter("logName=core", "logLevel", "String"),
+                missing_param_case("logLevel=INFO", "logName", "String"),
+                missing_param_case("logName=core", "logLevel", "String"),
                 case("logName=core&logLevel=x", 400, "invalid log level"),
             ],
         ));
@@ -687,8 +744,8 @@ fn cluster() -> Vec<Row> {
         "POST",
         "/v3/admin/core/ops/raft",
         vec![
-            field("", "Raft command", "String"),
-            field("command=x", "Raft command value", "String"),
+            missing_field_case("", "Raft command", "String"),
+            missing_field_case("command=x", "Raft command value", "String"),
             case("command=x&value=y", 400, "Not support command : x"),
         ],
     ));
@@ -708,7 +765,7 @@ fn cluster() -> Vec<Row> {
                 case("", 400, "cannot be empty at the same time"),
                 case("group=g", 400, "quota, maxSize"),
                 case("group=g&quota=x", 400, "For input string"),
-                case("group=a%20b&quota=1", 400, ILLEGAL),
+                case("group=a%20b&quota=1", 400, ILLEGAL_CHARACTERS_MESSAGE),
             ],
         ),
         row(
@@ -722,7 +779,7 @@ fn cluster() -> Vec<Row> {
             vec![
                 case("", 400, "must be provided"),
                 case("groupName=g", 400, "quota, maxSize"),
-                unreadable("groupName=g&quota=x", "java.lang.Integer"),
+                unparsable_value_case("groupName=g&quota=x", "java.lang.Integer"),
             ],
         ),
     ]);
@@ -763,9 +820,16 @@ const ROUTES_WITHOUT_VALIDATION: &[(&str, &str)] = &[
     ("POST", "/v1/core/cluster/report"),
 ];
 
-pub(crate) fn rows() -> Vec<Row> {
-    let mut rows = [configs(), configs_v2(), namespaces(), naming(), cluster()].concat();
-    rows.extend(ROUTES_WITHOUT_VALIDATION.iter().map(|(verb, path)| Row {
+pub(crate) fn v3_route_cases() -> Vec<RouteCases> {
+    let mut rows = [
+        config_route_cases(),
+        v2_config_route_cases(),
+        namespace_route_cases(),
+        naming_route_cases(),
+        cluster_route_cases(),
+    ]
+    .concat();
+    rows.extend(ROUTES_WITHOUT_VALIDATION.iter().map(|(verb, path)| RouteCases {
         verb,
         path,
         reads: false,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::replay::{Answer, Body, Case};
+use super::replay::{Body, Case, NormalizedResponse};
 
 /// How strictly responses are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,15 +17,15 @@ pub(crate) enum Strictness {
 
 /// A recorded response.
 #[derive(Debug)]
-pub(crate) struct Recorded<'a>(pub &'a Value);
+pub(crate) struct RecordedResponse<'a>(pub &'a Value);
 
-impl Recorded<'_> {
+impl RecordedResponse<'_> {
     fn status(&self) -> u64 {
         self.0["status"].as_u64().unwrap_or(0)
     }
 
     /// True for old paths that Nacos 3 has disabled. This server supports them.
-    pub(crate) fn is_gone(&self) -> bool {
+    pub(crate) fn is_disabled_path(&self) -> bool {
         self.status() == 410
     }
 
@@ -63,7 +63,12 @@ fn is_java_specific(text: &str) -> bool {
 }
 
 /// Lists the differences; empty if the responses match.
-pub(crate) fn diff(case: &Case, recorded: &Recorded<'_>, answer: &Answer, rigour: Strictness) -> Vec<String> {
+pub(crate) fn diff(
+    case: &Case,
+    recorded: &RecordedResponse<'_>,
+    answer: &NormalizedResponse,
+    rigour: Strictness,
+) -> Vec<String> {
     let lenient = rigour == Strictness::Lenient;
     let (wanted, got) = (recorded.status(), u64::from(answer.status));
     if lenient && wanted >= 400 && got >= 400 && (wanted == got || ![404, 405, 501].contains(&got)) {
@@ -102,7 +107,7 @@ pub(crate) fn diff(case: &Case, recorded: &Recorded<'_>, answer: &Answer, rigour
     differences
 }
 
-fn diff_text(case: &Case, recorded: &Recorded<'_>, text: &str, lenient: bool) -> Option<String> {
+fn diff_text(case: &Case, recorded: &RecordedResponse<'_>, text: &str, lenient: bool) -> Option<String> {
     if recorded.strings("unstable").iter().any(|path| path == "text") {
         return None;
     }
@@ -120,7 +125,12 @@ fn diff_text(case: &Case, recorded: &Recorded<'_>, text: &str, lenient: bool) ->
     (!same).then(|| format!("text {text:?} instead of {wanted:?}"))
 }
 
-fn diff_headers(case: &Case, recorded: &Recorded<'_>, answer: &Answer, lenient: bool) -> Vec<String> {
+fn diff_headers(
+    case: &Case,
+    recorded: &RecordedResponse<'_>,
+    answer: &NormalizedResponse,
+    lenient: bool,
+) -> Vec<String> {
     let unstable = recorded.strings("unstable_headers");
     let mut differences = Vec::new();
     for name in strings(&case.0["hdrs"]).iter().map(|name| name.to_lowercase()) {
@@ -145,11 +155,11 @@ fn diff_headers(case: &Case, recorded: &Recorded<'_>, answer: &Answer, lenient: 
     differences
 }
 
-type Flat = BTreeMap<String, (&'static str, Value)>;
+type FlatJson = BTreeMap<String, (&'static str, Value)>;
 
 fn diff_json(
     case: &Case,
-    recorded: &Recorded<'_>,
+    recorded: &RecordedResponse<'_>,
     json: &Value,
     level: &str,
     rigour: Strictness,
@@ -157,12 +167,15 @@ fn diff_json(
     let lenient = rigour == Strictness::Lenient;
     let is_error = recorded.status() >= 400;
     let mut mask = strings(&case.0["mask"]);
-    let (mut wanted, mut got) = (view(case, &recorded.0["body"]), view(case, json));
+    let (mut wanted, mut got) = (
+        compared_body_part(case, &recorded.0["body"]),
+        compared_body_part(case, json),
+    );
     if case.0["unordered"].as_bool() == Some(true) {
-        (wanted, got) = (ordered(&wanted, &mask, ""), ordered(&got, &mask, ""));
+        (wanted, got) = (sort_arrays(&wanted, &mask, ""), sort_arrays(&got, &mask, ""));
     }
     mask.extend(recorded.strings("unstable"));
-    let (wanted, got) = (flat(&wanted), flat(&got));
+    let (wanted, got) = (flatten_json(&wanted), flatten_json(&got));
     let mut differences = Vec::new();
     for (path, (kind, value)) in &wanted {
         let masked = is_masked(path, &mask);
@@ -210,7 +223,7 @@ fn diff_json(
 
 /// True if the difference follows from another one that is already reported: the length of an array, or a missing
 /// parent.
-fn is_already_reported(path: &str, wanted: &Flat, got: &Flat) -> bool {
+fn is_already_reported(path: &str, wanted: &FlatJson, got: &FlatJson) -> bool {
     let in_array = wanted.get(parent(path)).is_some_and(|(kind, _)| *kind == "array");
     let below_missing = wanted.keys().any(|other| {
         other != "."
@@ -230,8 +243,8 @@ fn parent(path: &str) -> &str {
 }
 
 /// Returns all values and containers by their paths.
-fn flat(value: &Value) -> Flat {
-    fn add(value: &Value, path: &str, out: &mut Flat) {
+fn flatten_json(value: &Value) -> FlatJson {
+    fn add(value: &Value, path: &str, out: &mut FlatJson) {
         let here = if path.is_empty() {
             ".".to_owned()
         } else {
@@ -260,14 +273,14 @@ fn flat(value: &Value) -> Flat {
         };
         out.insert(here, (kind, value.clone()));
     }
-    let mut out = Flat::new();
+    let mut out = FlatJson::new();
     add(value, "", &mut out);
     out
 }
 
 /// Selects the part of the body to compare. With `pick`, these are the elements of one list that contain a given
 /// string.
-fn view(case: &Case, body: &Value) -> Value {
+fn compared_body_part(case: &Case, body: &Value) -> Value {
     let mut body = body.clone();
     if let [key, text] = strings(&case.0["pick"]).as_slice()
         && let Some(items) = body.get_mut(key.as_str()).and_then(Value::as_array_mut)
@@ -278,34 +291,39 @@ fn view(case: &Case, body: &Value) -> Value {
 }
 
 /// Sorts all arrays, so that their order does not matter. Masked values do not influence the sorting.
-fn ordered(value: &Value, mask: &[String], path: &str) -> Value {
+fn sort_arrays(value: &Value, mask: &[String], path: &str) -> Value {
     match value {
         Value::Object(fields) => fields
             .iter()
-            .map(|(name, field)| (name.clone(), ordered(field, mask, &format!("{path}/{name}"))))
+            .map(|(name, field)| (name.clone(), sort_arrays(field, mask, &format!("{path}/{name}"))))
             .collect(),
         Value::Array(items) => {
             let path = format!("{path}/0");
-            let mut items: Vec<Value> = items.iter().map(|item| ordered(item, mask, &path)).collect();
-            items.sort_by_key(|item| blanked(item, mask, &path).to_string());
+            let mut items: Vec<Value> = items.iter().map(|item| sort_arrays(item, mask, &path)).collect();
+            items.sort_by_key(|item| blank_masked_values(item, mask, &path).to_string());
             Value::Array(items)
         }
         other => other.clone(),
     }
 }
 
-fn blanked(value: &Value, mask: &[String], path: &str) -> Value {
+fn blank_masked_values(value: &Value, mask: &[String], path: &str) -> Value {
     if is_masked(path, mask) {
         return Value::Null;
     }
     match value {
         Value::Object(fields) => fields
             .iter()
-            .map(|(name, field)| (name.clone(), blanked(field, mask, &format!("{path}/{name}"))))
+            .map(|(name, field)| {
+                (
+                    name.clone(),
+                    blank_masked_values(field, mask, &format!("{path}/{name}")),
+                )
+            })
             .collect(),
         Value::Array(items) => items
             .iter()
-            .map(|item| blanked(item, mask, &format!("{path}/0")))
+            .map(|item| blank_masked_values(item, mask, &format!("{path}/0")))
             .collect(),
         other => other.clone(),
     }
@@ -317,14 +335,16 @@ fn is_masked(path: &str, masks: &[String]) -> bool {
     let path: Vec<&str> = path.split('/').collect();
     masks
         .iter()
-        .any(|mask| covers(&mask.split('/').collect::<Vec<_>>(), &path))
+        .any(|mask| mask_covers_path(&mask.split('/').collect::<Vec<_>>(), &path))
 }
 
-fn covers(mask: &[&str], path: &[&str]) -> bool {
+fn mask_covers_path(mask: &[&str], path: &[&str]) -> bool {
     match (mask, path) {
         ([], _) => true,
-        (["**", rest @ ..], _) => (0..=path.len()).any(|skip| covers(rest, &path[skip..])),
-        ([first, mask @ ..], [step, path @ ..]) => (*first == "*" || first == step) && covers(mask, path),
+        (["**", rest @ ..], _) => (0..=path.len()).any(|skip| mask_covers_path(rest, &path[skip..])),
+        ([first, mask @ ..], [step, path @ ..]) => {
+            (*first == "*" || first == step) && mask_covers_path(mask, path)
+        }
         (_, []) => false,
     }
 }

@@ -1,7 +1,7 @@
 //! Accepted differences between the responses of this server and those of Nacos.
 
 /// Cases that differ even in the lenient comparison, with a description of this server's behaviour.
-pub(crate) const KNOWN: &[(&str, &str)] = &[
+pub(crate) const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     (
         "v3c-core-nodes",
         "the recorded address is that of the main port; here both are one port",
@@ -31,7 +31,7 @@ pub(crate) const KNOWN: &[(&str, &str)] = &[
 ];
 
 /// Fields that Nacos 3.2 and 3.3 added to API v3 responses, with the version. The recordings do not have them.
-pub(crate) const ADDED: &[(&str, &str)] = &[
+pub(crate) const FIELDS_OF_NEWER_NACOS: &[(&str, &str)] = &[
     ("configTags", "in lists of configs since Nacos 3.2"),
     ("desc", "in lists of configs since Nacos 3.2"),
     (
@@ -42,7 +42,7 @@ pub(crate) const ADDED: &[(&str, &str)] = &[
 
 /// Allowed fields of successful responses that the recorded response does not have, by path prefix. Any other such
 /// field fails the test, because some clients throw on unknown fields.
-pub(crate) const EXTRA: &[(&str, &[&str])] = &[
+pub(crate) const ALLOWED_EXTRA_FIELDS: &[(&str, &[&str])] = &[
     (
         "/prometheus",
         &["__meta_serviceName", "__meta_groupName", "__meta_namespaceId"],
@@ -63,7 +63,7 @@ pub(crate) const EXTRA: &[(&str, &[&str])] = &[
 
 /// Recorded responses of Nacos 3.0.3 that Nacos 3.2 or 3.3 replaced, with the newer behavior. `newest.json` has cases
 /// for it. They are not scored, and must differ from the recording.
-pub(crate) const SUPERSEDED: &[(&str, &[&str])] = &[
+pub(crate) const SUPERSEDED_RECORDINGS: &[(&str, &[&str])] = &[
     (
         "names that are not allowed are refused with `{code,message,data}` and not with text",
         &[

@@ -6,38 +6,38 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use support::wait::retry_for;
+use support::wait::retry_with_limit;
 
-use super::replay::{Answer, Body, Case, Pass};
+use super::replay::{Body, Case, NormalizedResponse, ReplayPass};
 
 /// Timeout for a case with `until`, which waits for something that a new node does shortly after startup.
-const UNTIL_TIMEOUT: Duration = Duration::from_secs(20);
+const CASE_RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends all requests of a list and returns the differences.
-pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
+pub(crate) async fn differences(list: &str, pass: &mut ReplayPass) -> Vec<String> {
     let lists: Value = serde_json::from_str(include_str!("newest.json")).expect("JSON");
     let cases = lists[list].as_array().expect("a list of cases");
     let mut found = Vec::new();
     for case in cases.iter().cloned().map(Case) {
         let limit = if case.0["until"] == true {
-            UNTIL_TIMEOUT
+            CASE_RETRY_TIMEOUT
         } else {
             Duration::ZERO
         };
         let compare = async || difference(&case.0, &pass.send(&case, |_| true).await);
-        let difference = retry_for(limit, compare, Option::is_none).await;
+        let difference = retry_with_limit(limit, compare, Option::is_none).await;
         found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
     }
     found
 }
 
-fn difference(case: &Value, answer: &Answer) -> Option<String> {
+fn difference(case: &Value, answer: &NormalizedResponse) -> Option<String> {
     let body = match &answer.body {
         Body::Empty => Value::Null,
         Body::Json(body) | Body::Zip(body) => body.clone(),
         Body::Text(text) => text.trim_end().into(),
     };
-    let is_right = case["status"] == answer.status && agrees(&case["body"], &body);
+    let is_right = case["status"] == answer.status && json_matches(&case["body"], &body);
     let wanted = &case["body"];
     (!is_right).then(|| {
         format!(
@@ -47,19 +47,19 @@ fn difference(case: &Value, answer: &Answer) -> Option<String> {
     })
 }
 
-fn agrees(wanted: &Value, got: &Value) -> bool {
+fn json_matches(wanted: &Value, got: &Value) -> bool {
     match (wanted, got) {
         (Value::Null, _) => true,
         (Value::Object(wanted), Value::Object(got)) => {
             wanted.iter().all(|(name, wanted)| match (wanted, got.get(name)) {
                 (Value::Null, got) => got.is_none_or(Value::is_null),
-                (wanted, Some(got)) => agrees(wanted, got),
+                (wanted, Some(got)) => json_matches(wanted, got),
                 (_, None) => false,
             })
         }
         // The order of lists is not compared.
         (Value::Array(wanted), Value::Array(got)) => {
-            let has = |wanted: &Value| got.iter().any(|got| agrees(wanted, got));
+            let has = |wanted: &Value| got.iter().any(|got| json_matches(wanted, got));
             wanted.len() == got.len() && wanted.iter().all(has)
         }
         (Value::String(wanted), Value::String(got)) => match wanted.strip_prefix('~') {

@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use support::wait::{retry_for, until};
+use support::wait::{retry_with_limit, wait_until};
 use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
@@ -54,7 +54,7 @@ impl Case {
 
 /// Variables of one replay pass: a unique part for all names, and values saved from earlier responses.
 #[derive(Debug)]
-pub(crate) struct Pass {
+pub(crate) struct ReplayPass {
     /// Address of the server.
     pub address: SocketAddr,
     context: &'static str,
@@ -65,7 +65,7 @@ pub(crate) struct Pass {
 
 /// A response in which the unique part of names is masked.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct NormalizedResponse {
     /// HTTP status.
     pub status: u16,
     /// Media type without its parameters.
@@ -102,11 +102,11 @@ impl Body {
     }
 }
 
-impl Pass {
+impl ReplayPass {
     /// Starts a replay pass against a server.
-    pub(crate) fn new(address: SocketAddr, context: &'static str, run: &str) -> Pass {
+    pub(crate) fn new(address: SocketAddr, context: &'static str, run: &str) -> ReplayPass {
         let saved = HashMap::from([("RUN".to_owned(), run.to_owned())]);
-        Pass {
+        ReplayPass {
             address,
             context,
             run: run.to_owned(),
@@ -115,9 +115,9 @@ impl Pass {
     }
 
     /// Waits until the administrator from the settings can log in.
-    pub(crate) async fn until_logged_in(&self, user: &str, password: &str) {
+    pub(crate) async fn wait_for_login(&self, user: &str, password: &str) {
         let target = format!("/v3/auth/user/login?username={user}&password={password}");
-        until("the administrator can log in", async || {
+        wait_until("the administrator can log in", async || {
             let request = http::Request::post(&target)
                 .header("host", "x")
                 .body(Full::default());
@@ -130,7 +130,11 @@ impl Pass {
     /// Sends a case, and its `background` request concurrently. A read is retried until `good` returns true or it times
     /// out. The Java server needs this because it applies writes asynchronously; this server must respond correctly on
     /// the first attempt.
-    pub(crate) async fn send(&mut self, case: &Case, good: impl Fn(&Answer) -> bool) -> Answer {
+    pub(crate) async fn send(
+        &mut self,
+        case: &Case,
+        good: impl Fn(&NormalizedResponse) -> bool,
+    ) -> NormalizedResponse {
         let has_wish = ["expect", "has", "lacks"]
             .iter()
             .any(|wish| !case.0[*wish].is_null());
@@ -139,12 +143,12 @@ impl Pass {
         } else {
             Duration::ZERO
         };
-        let answer = retry_for(settle, || self.send_once(case), good).await;
-        self.save(case, &answer);
+        let answer = retry_with_limit(settle, || self.send_once(case), good).await;
+        self.save_variables(case, &answer);
         answer
     }
 
-    async fn send_once(&self, case: &Case) -> Answer {
+    async fn send_once(&self, case: &Case) -> NormalizedResponse {
         let request = self.build(&case.0);
         let background = case.0.get("background").map(|background| {
             let after = background["after"].as_f64().unwrap_or(1.0);
@@ -166,7 +170,7 @@ impl Pass {
         let mut target = format!(
             "{}{}",
             self.context,
-            self.fill(case["path"].as_str().unwrap_or_default())
+            self.expand_placeholders(case["path"].as_str().unwrap_or_default())
         );
         let query = self.form(&case["q"]);
         if !query.is_empty() {
@@ -175,20 +179,20 @@ impl Pass {
         let form = "application/x-www-form-urlencoded";
         let file = match (&case["zip"], case["file"].as_str()) {
             (Value::Object(entries), _) => Some(self.zip(entries)),
-            (_, Some(text)) => Some(self.fill(text).into_bytes()),
+            (_, Some(text)) => Some(self.expand_placeholders(text).into_bytes()),
             _ => None,
         };
         let (body, kind) = if let Some(file) = file {
-            let (body, kind) = self.with_file(&case["fields"], &file);
+            let (body, kind) = self.multipart_form(&case["fields"], &file);
             (body, Some(kind))
         } else if case["form"].is_object() {
             (self.form(&case["form"]).into_bytes(), Some(form.to_owned()))
         } else if let Some(json) = case.get("json").filter(|json| !json.is_null()) {
-            let json = self.fill(&json.to_string());
+            let json = self.expand_placeholders(&json.to_string());
             (json.into_bytes(), Some("application/json".to_owned()))
         } else if let Some(raw) = case["raw"].as_str() {
             (
-                self.fill(raw).into_bytes(),
+                self.expand_placeholders(raw).into_bytes(),
                 Some(case["raw_type"].as_str().unwrap_or("text/plain").to_owned()),
             )
         } else if ["POST", "PUT", "PATCH"].contains(&method) {
@@ -205,7 +209,7 @@ impl Pass {
         }
         if let Some(headers) = case["headers"].as_object() {
             for (name, value) in headers {
-                request = request.header(name, self.fill(value.as_str().unwrap_or_default()));
+                request = request.header(name, self.expand_placeholders(value.as_str().unwrap_or_default()));
             }
         }
         request.body(Full::from(body)).expect("a request")
@@ -215,18 +219,19 @@ impl Pass {
         let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for (name, content) in entries {
             let options = zip::write::SimpleFileOptions::default();
-            zip.start_file(self.fill(name), options).expect("an entry");
-            let content = self.fill(content.as_str().unwrap_or_default());
+            zip.start_file(self.expand_placeholders(name), options)
+                .expect("an entry");
+            let content = self.expand_placeholders(content.as_str().unwrap_or_default());
             zip.write_all(content.as_bytes()).expect("a content");
         }
         zip.finish().expect("a file").into_inner()
     }
 
     /// Encodes a multipart form with a file.
-    fn with_file(&self, fields: &Value, file: &[u8]) -> (Vec<u8>, String) {
+    fn multipart_form(&self, fields: &Value, file: &[u8]) -> (Vec<u8>, String) {
         let mut body = Vec::new();
         for (name, value) in fields.as_object().into_iter().flatten() {
-            let value = self.fill(value.as_str().unwrap_or_default());
+            let value = self.expand_placeholders(value.as_str().unwrap_or_default());
             let part = format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n");
             body.extend_from_slice(part.as_bytes());
         }
@@ -254,14 +259,14 @@ impl Pass {
             format!(
                 "{}={}",
                 encode(name),
-                encode(&self.fill(value.as_str().unwrap_or_default()))
+                encode(&self.expand_placeholders(value.as_str().unwrap_or_default()))
             )
         });
         pairs.collect::<Vec<_>>().join("&")
     }
 
     /// Replaces `${name}` by the saved value, and `BIG:n` by n letters.
-    fn fill(&self, text: &str) -> String {
+    fn expand_placeholders(&self, text: &str) -> String {
         if let Some(length) = text.strip_prefix("BIG:") {
             return "x".repeat(length.parse().expect("a length"));
         }
@@ -276,7 +281,7 @@ impl Pass {
         filled + rest
     }
 
-    fn save(&mut self, case: &Case, answer: &Answer) {
+    fn save_variables(&mut self, case: &Case, answer: &NormalizedResponse) {
         for (name, path) in case.0["save"].as_object().into_iter().flatten() {
             let header = path.as_str().and_then(|path| path.strip_prefix("header:"));
             if let Some(value) = header.and_then(|header| answer.headers.get(&header.to_lowercase())) {
@@ -301,7 +306,7 @@ impl Pass {
         }
     }
 
-    fn normalise(&self, answer: http::Response<Bytes>) -> Answer {
+    fn normalise(&self, answer: http::Response<Bytes>) -> NormalizedResponse {
         let mask = |text: &str| {
             text.replace(&self.run, "$RUN")
                 .replace(&self.run.to_uppercase(), "$RUN")
@@ -323,12 +328,12 @@ impl Pass {
             text.starts_with(['{', '[']) || text == "true" || text == "false" || media == "application/json";
         let body = match serde_json::from_str(&text) {
             _ if bytes.is_empty() => Body::Empty,
-            _ if bytes.starts_with(b"PK") => Body::Zip(entries(bytes, mask)),
-            _ if text.len() > 65_536 => Body::Text(long(bytes)),
+            _ if bytes.starts_with(b"PK") => Body::Zip(zip_entries(bytes, mask)),
+            _ if text.len() > 65_536 => Body::Text(summarize_long_body(bytes)),
             Ok(json) if looks_like_json => Body::Json(json),
             _ => Body::Text(text),
         };
-        Answer {
+        NormalizedResponse {
             status: answer.status().as_u16(),
             media,
             headers,
@@ -339,7 +344,7 @@ impl Pass {
 }
 
 /// Reads the text entries of a zip file, by name.
-fn entries(bytes: &Bytes, mask: impl Fn(&str) -> String) -> Value {
+fn zip_entries(bytes: &Bytes, mask: impl Fn(&str) -> String) -> Value {
     let mut zip = zip::ZipArchive::new(Cursor::new(bytes)).expect("a zip file");
     let mut entries = serde_json::Map::new();
     for place in 0..zip.len() {
@@ -351,7 +356,7 @@ fn entries(bytes: &Bytes, mask: impl Fn(&str) -> String) -> Value {
     Value::Object(entries)
 }
 
-fn long(bytes: &[u8]) -> String {
+fn summarize_long_body(bytes: &[u8]) -> String {
     format!(
         "<{} bytes, md5 {}>",
         bytes.len(),

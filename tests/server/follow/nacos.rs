@@ -21,7 +21,7 @@ const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An instance of a client.
 #[derive(Clone, Debug)]
-pub(crate) struct Registered {
+pub(crate) struct RegisteredInstance {
     pub(crate) ip: String,
     pub(crate) port: u16,
     pub(crate) weight: f64,
@@ -34,7 +34,7 @@ pub(crate) struct State {
     /// Contents by tenant, group and Data ID.
     pub(crate) configs: BTreeMap<[String; 3], String>,
     /// Instances by client and service.
-    pub(crate) clients: BTreeMap<(String, String), Registered>,
+    pub(crate) clients: BTreeMap<(String, String), RegisteredInstance>,
     beaten: BTreeMap<String, Instant>,
     /// Weights that operators have set, by port.
     weights: BTreeMap<u16, f64>,
@@ -61,7 +61,7 @@ type Params = BTreeMap<String, String>;
 
 impl MockNacos {
     pub(crate) fn start() -> MockNacos {
-        let (listener, grpc) = ports();
+        let (listener, grpc) = bind_port_pair();
         // A syncing server also tries the gRPC port, which must not belong to another server.
         std::thread::spawn(move || grpc.incoming().for_each(drop));
         let url = format!("http://{}", listener.local_addr().expect("an address"));
@@ -95,7 +95,7 @@ impl MockNacos {
 
     /// Simulates an application that registers over gRPC. Its instance stays until it is removed.
     pub(crate) fn connect(&self, service: &str, ip: &str, port: u16) {
-        let registered = Registered {
+        let registered = RegisteredInstance {
             ip: ip.to_owned(),
             port,
             weight: 1.0,
@@ -121,15 +121,15 @@ impl MockNacos {
     }
 
     /// Number of heartbeats that have kept an instance alive.
-    pub(crate) fn beats(&self, address: &str) -> u32 {
+    pub(crate) fn heartbeat_count(&self, address: &str) -> u32 {
         self.state().beats.get(address).copied().unwrap_or_default()
     }
 
     /// Address and weight of each instance that is listed for a service.
-    pub(crate) fn listed(&self, service: &str) -> Vec<(String, f64)> {
+    pub(crate) fn listed_instances(&self, service: &str) -> Vec<(String, f64)> {
         let grouped = format!("DEFAULT_GROUP@@{service}");
         let mut state = self.state();
-        state.expire();
+        state.expire_clients();
         let clients = state.clients.iter().filter(|((_, name), _)| *name == grouped);
         clients
             .map(|(_, it)| (format!("{}:{}", it.ip, it.port), state.weight(it)))
@@ -139,10 +139,10 @@ impl MockNacos {
     fn serve(&self, socket: &TcpStream) -> Option<()> {
         let mut reader = BufReader::new(socket);
         loop {
-            let (verb, path, params) = read(&mut reader)?;
+            let (verb, path, params) = read_request(&mut reader)?;
             let (status, body) = {
                 let mut state = self.state();
-                let answer = state.answer(&verb, &path, &params);
+                let answer = state.handle_request(&verb, &path, &params);
                 state.track_duplicates();
                 answer
             };
@@ -155,7 +155,7 @@ impl MockNacos {
 }
 
 /// Listens on a pair of ports: for HTTP, and 1,000 above it for gRPC.
-fn ports() -> (TcpListener, TcpListener) {
+fn bind_port_pair() -> (TcpListener, TcpListener) {
     loop {
         let http = support::ports::free();
         let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
@@ -165,7 +165,7 @@ fn ports() -> (TcpListener, TcpListener) {
     }
 }
 
-fn read(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> {
+fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> {
     let mut line = String::new();
     reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
     let mut words = line.split(' ');
@@ -191,7 +191,7 @@ fn read(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> 
 }
 
 impl State {
-    fn weight(&self, instance: &Registered) -> f64 {
+    fn weight(&self, instance: &RegisteredInstance) -> f64 {
         self.weights
             .get(&instance.port)
             .copied()
@@ -215,7 +215,7 @@ impl State {
         }
     }
 
-    fn expire(&mut self) {
+    fn expire_clients(&mut self) {
         let beaten = &self.beaten;
         self.clients.retain(|(client, _), _| {
             beaten
@@ -224,8 +224,8 @@ impl State {
         });
     }
 
-    fn answer(&mut self, verb: &str, path: &str, params: &Params) -> (u16, String) {
-        self.expire();
+    fn handle_request(&mut self, verb: &str, path: &str, params: &Params) -> (u16, String) {
+        self.expire_clients();
         if self.is_closed {
             self.refused += 1;
             return (403, "closed".to_owned());
@@ -306,7 +306,7 @@ impl State {
 
     fn register(&mut self, client: (String, String), params: &Params, is_ephemeral: bool) {
         let text = |name: &str| params.get(name).map(String::as_str).unwrap_or_default();
-        let registered = Registered {
+        let registered = RegisteredInstance {
             ip: text("ip").to_owned(),
             port: text("port").parse().expect("a port"),
             weight: text("weight").parse().expect("a weight"),

@@ -9,29 +9,29 @@ use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use super::{ROUTE, open, request};
+use super::{SYNC_PATH, request, start_server};
 use support::cluster::Cluster;
 use support::grpc_node::Client;
 use support::ports;
 use support::test_server::{HttpResponse, TestServer, read_response};
-use support::wait::until;
+use support::wait::wait_until;
 
-async fn ask(at: SocketAddr, verb: &str, target: &str) -> HttpResponse {
+async fn send_request(at: SocketAddr, verb: &str, target: &str) -> HttpResponse {
     let mut socket = TcpStream::connect(at).await.expect("a connection");
     let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     read_response(&mut socket).await
 }
 
-async fn data(at: SocketAddr, target: &str) -> Value {
-    let body: Value = serde_json::from_str(&ask(at, "GET", target).await.body).unwrap_or_default();
+async fn get_data(at: SocketAddr, target: &str) -> Value {
+    let body: Value = serde_json::from_str(&send_request(at, "GET", target).await.body).unwrap_or_default();
     body["data"].clone()
 }
 
-const CONFIG: &str = "/nacos/v1/cs/configs?tenant=dev&group=g&dataId";
-const PERSISTENT: &str =
+const CONFIG_PATH: &str = "/nacos/v1/cs/configs?tenant=dev&group=g&dataId";
+const PERSISTENT_INSTANCE_PATH: &str =
     "/nacos/v1/ns/instance?namespaceId=dev&ephemeral=false&serviceName=db&ip=10.0.0.1&port";
-const LISTED: &str =
+const INSTANCE_LIST_PATH: &str =
     "/nacos/v3/console/ns/instance/list?namespaceId=dev&groupName=DEFAULT_GROUP&pageNo=1&pageSize=9";
 
 /// A site with a namespace, a config, and an instance of each kind.
@@ -39,10 +39,10 @@ async fn first_site() -> TestServer {
     let ports = std::iter::repeat_with(ports::free);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
-    site_at(pairs.next().expect("a pair of ports")).await
+    start_site_on_port(pairs.next().expect("a pair of ports")).await
 }
 
-async fn site_at(port: u16) -> TestServer {
+async fn start_site_on_port(port: u16) -> TestServer {
     let port = port.to_string();
     let first = TestServer::open(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
@@ -51,25 +51,25 @@ async fn site_at(port: u16) -> TestServer {
     .await;
     let namespace = "/nacos/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev";
     request(&first, "POST", namespace).await;
-    request(&first, "POST", &format!("{CONFIG}=a&content=1")).await;
-    request(&first, "POST", &format!("{PERSISTENT}=1")).await;
-    request(&first, "POST", &instance(1)).await;
+    request(&first, "POST", &format!("{CONFIG_PATH}=a&content=1")).await;
+    request(&first, "POST", &format!("{PERSISTENT_INSTANCE_PATH}=1")).await;
+    request(&first, "POST", &register_instance_path(1)).await;
     first
 }
 
 /// The request that registers an ephemeral instance.
-fn instance(port: u16) -> String {
+fn register_instance_path(port: u16) -> String {
     format!("/nacos/v1/ns/instance?namespaceId=dev&serviceName=shop&ip=10.0.0.1&port={port}")
 }
 
-fn following(first: &TestServer, namespaces: &str) -> String {
+fn start_sync_path(first: &TestServer, namespaces: &str) -> String {
     let url = first.address();
-    format!("{ROUTE}?readOnly=true&url=http://{url}&namespaces={namespaces}")
+    format!("{SYNC_PATH}?readOnly=true&url=http://{url}&namespaces={namespaces}")
 }
 
-/// Ports of the instances of `shop`, and the site of each.
-async fn shop(at: SocketAddr) -> Vec<(u64, Option<String>)> {
-    let page = data(at, &format!("{LISTED}&serviceName=shop")).await;
+/// Ports of the instances of `shop_service_instances`, and the site of each.
+async fn shop_service_instances(at: SocketAddr) -> Vec<(u64, Option<String>)> {
+    let page = get_data(at, &format!("{INSTANCE_LIST_PATH}&serviceName=shop")).await;
     let rows = page["pageItems"].as_array().cloned().unwrap_or_default();
     let rows = rows.iter().map(|row| {
         let site = row["site"].as_str().map(str::to_owned);
@@ -82,9 +82,9 @@ async fn shop(at: SocketAddr) -> Vec<(u64, Option<String>)> {
 async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &str) {
     let v3 = "namespaceId=dev&groupName=g&dataId=a";
     for (verb, target) in [
-        ("POST", format!("{CONFIG}=a&content=2")),
-        ("POST", format!("{CONFIG}=new&content=2")),
-        ("DELETE", format!("{CONFIG}=a")),
+        ("POST", format!("{CONFIG_PATH}=a&content=2")),
+        ("POST", format!("{CONFIG_PATH}=new&content=2")),
+        ("DELETE", format!("{CONFIG_PATH}=a")),
         (
             "POST",
             "/nacos/v2/cs/config?namespaceId=dev&group=g&dataId=a&content=2".to_owned(),
@@ -96,19 +96,19 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
         ("POST", format!("/nacos/v3/admin/cs/config?{v3}&content=2")),
         ("POST", format!("/nacos/v3/console/cs/config?{v3}&content=2")),
         ("DELETE", format!("/nacos/v3/console/cs/config?{v3}")),
-        ("POST", format!("{PERSISTENT}=2")),
-        ("PUT", format!("{PERSISTENT}=1&weight=7")),
-        ("DELETE", format!("{PERSISTENT}=1")),
+        ("POST", format!("{PERSISTENT_INSTANCE_PATH}=2")),
+        ("PUT", format!("{PERSISTENT_INSTANCE_PATH}=1&weight=7")),
+        ("DELETE", format!("{PERSISTENT_INSTANCE_PATH}=1")),
         (
             "DELETE",
             "/nacos/v1/console/namespaces?namespaceId=dev".to_owned(),
         ),
     ] {
-        let answer = ask(at, verb, &target).await;
+        let answer = send_request(at, verb, &target).await;
         let is_refused = answer.status != 200 && answer.body.contains(owner);
         assert!(is_refused, "{verb} {target}: {} {}", answer.status, answer.body);
     }
-    let mut client = Client::at(grpc).await;
+    let mut client = Client::connect_to_address(grpc).await;
     let publish = ConfigPublishRequest {
         tenant: "dev".into(),
         group: "g".into(),
@@ -116,7 +116,7 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
         content: "2".into(),
         ..ConfigPublishRequest::default()
     };
-    let refused = client.ask(&publish).await;
+    let refused = client.send_request(&publish).await;
     assert!(refused.body.to_string().contains(owner), "{:?}", refused.body);
     let register = PersistentInstanceRequest {
         namespace: "dev".into(),
@@ -131,7 +131,7 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
         },
         ..PersistentInstanceRequest::default()
     };
-    let refused = client.ask(&register).await;
+    let refused = client.send_request(&register).await;
     assert!(refused.body.to_string().contains(owner), "{:?}", refused.body);
 }
 
@@ -139,22 +139,30 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
 async fn second_site_has_read_only_copies() {
     let first = first_site().await;
     let owner = format!("http://{}", first.address());
-    let beat = |port| instance(port).replace("instance?", "instance/beat?");
-    let second = Cluster::of(3, Tuning::default()).await;
-    let nodes = second.http();
-    assert_eq!(ask(nodes[0], "POST", &following(&first, "")).await.status, 400);
-    until("it follows", async || {
-        ask(nodes[0], "POST", &following(&first, "dev")).await.status == 200
+    let beat = |port| register_instance_path(port).replace("instance?", "instance/beat?");
+    let second = Cluster::start_with_voters(3, Tuning::default()).await;
+    let nodes = second.http_addresses();
+    assert_eq!(
+        send_request(nodes[0], "POST", &start_sync_path(&first, ""))
+            .await
+            .status,
+        400
+    );
+    wait_until("it follows", async || {
+        send_request(nodes[0], "POST", &start_sync_path(&first, "dev"))
+            .await
+            .status
+            == 200
     })
     .await;
-    until("every node has the copies", async || {
+    wait_until("every node has the copies", async || {
         request(&first, "PUT", &beat(1)).await;
         let mut has_all = true;
         for node in &nodes {
-            let config = ask(*node, "GET", &format!("{CONFIG}=a")).await;
-            let db = data(*node, &format!("{LISTED}&serviceName=db")).await;
+            let config = send_request(*node, "GET", &format!("{CONFIG_PATH}=a")).await;
+            let db = get_data(*node, &format!("{INSTANCE_LIST_PATH}&serviceName=db")).await;
             has_all &= config.body == "1" && db["totalCount"] == 1;
-            has_all &= shop(*node).await == [(1, Some(owner.clone()))];
+            has_all &= shop_service_instances(*node).await == [(1, Some(owner.clone()))];
         }
         has_all
     })
@@ -165,28 +173,36 @@ async fn second_site_has_read_only_copies() {
     }
     // Other namespaces remain writable, and applications can register in all namespaces.
     let own = "/nacos/v1/cs/configs?group=g&dataId=own&content=1";
-    assert_eq!(ask(nodes[1], "POST", own).await.status, 200);
-    assert_eq!(ask(nodes[1], "POST", &instance(2)).await.status, 200);
-    request(&first, "POST", &format!("{CONFIG}=a&content=2")).await;
-    until(
+    assert_eq!(send_request(nodes[1], "POST", own).await.status, 200);
+    assert_eq!(
+        send_request(nodes[1], "POST", &register_instance_path(2))
+            .await
+            .status,
+        200
+    );
+    request(&first, "POST", &format!("{CONFIG_PATH}=a&content=2")).await;
+    wait_until(
         "a change arrives, and both sites' instances are listed",
         async || {
             request(&first, "PUT", &beat(1)).await;
-            ask(nodes[1], "PUT", &beat(2)).await;
+            send_request(nodes[1], "PUT", &beat(2)).await;
             let here = (2, None);
-            ask(nodes[2], "GET", &format!("{CONFIG}=a")).await.body == "2"
-                && shop(nodes[2]).await == [(1, Some(owner.clone())), here]
+            send_request(nodes[2], "GET", &format!("{CONFIG_PATH}=a"))
+                .await
+                .body
+                == "2"
+                && shop_service_instances(nodes[2]).await == [(1, Some(owner.clone())), here]
         },
     )
     .await;
     // Nothing was synced back, and the second site cannot itself be a sync source.
-    assert_eq!(shop(first.address()).await, [(1, None)]);
+    assert_eq!(shop_service_instances(first.address()).await, [(1, None)]);
     let listed = first
         .get("/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9")
         .await;
     assert!(listed.body.contains("\"totalCount\":0"), "{}", listed.body);
-    let back = format!("{ROUTE}?readOnly=true&namespaces=dev&url=http://{}", nodes[0]);
-    let refused = ask(first.address(), "POST", &back).await;
+    let back = format!("{SYNC_PATH}?readOnly=true&namespaces=dev&url=http://{}", nodes[0]);
+    let refused = send_request(first.address(), "POST", &back).await;
     assert!(
         refused.status == 400 && refused.body.contains("is a read-only copy"),
         "{}",
@@ -194,87 +210,99 @@ async fn second_site_has_read_only_copies() {
     );
 
     first.close().await;
-    until("the copies are stale", async || {
-        data(nodes[0], ROUTE).await["isStale"] == true
+    wait_until("the copies are stale", async || {
+        get_data(nodes[0], SYNC_PATH).await["isStale"] == true
     })
     .await;
     for node in &nodes {
-        assert_eq!(ask(*node, "GET", &format!("{CONFIG}=a")).await.body, "2");
-        assert!(shop(*node).await.contains(&(1, Some(owner.clone()))));
+        assert_eq!(
+            send_request(*node, "GET", &format!("{CONFIG_PATH}=a")).await.body,
+            "2"
+        );
+        assert!(
+            shop_service_instances(*node)
+                .await
+                .contains(&(1, Some(owner.clone())))
+        );
     }
-    assert_eq!(ask(nodes[0], "DELETE", ROUTE).await.status, 200);
-    until("the namespace belongs to this site", async || {
-        ask(nodes[0], "POST", &format!("{CONFIG}=a&content=3"))
+    assert_eq!(send_request(nodes[0], "DELETE", SYNC_PATH).await.status, 200);
+    wait_until("the namespace belongs to this site", async || {
+        send_request(nodes[0], "POST", &format!("{CONFIG_PATH}=a&content=3"))
             .await
             .status
             == 200
     })
     .await;
-    assert!(shop(nodes[0]).await.iter().all(|(port, _)| *port != 1));
+    assert!(
+        shop_service_instances(nodes[0])
+            .await
+            .iter()
+            .all(|(port, _)| *port != 1)
+    );
     second.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn existing_local_data_is_not_lost() {
     let first = first_site().await;
-    let second = open().await;
-    request(&second, "POST", &format!("{CONFIG}=a&content=other")).await;
-    request(&second, "POST", &format!("{CONFIG}=old&content=1")).await;
+    let second = start_server().await;
+    request(&second, "POST", &format!("{CONFIG_PATH}=a&content=other")).await;
+    request(&second, "POST", &format!("{CONFIG_PATH}=old&content=1")).await;
     let beta = "/nacos/v3/admin/cs/config?namespaceId=dev&groupName=g&dataId=a&content=beta&betaIps=10.9.9.9";
     request(&second, "POST", beta).await;
     // Clients can use a namespace that was never created.
     let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
     request(&first, "POST", &format!("{elsewhere}&content=1")).await;
-    until("it follows", async || {
-        ask(second.address(), "POST", &following(&first, "dev,unnamed"))
+    wait_until("it follows", async || {
+        send_request(second.address(), "POST", &start_sync_path(&first, "dev,unnamed"))
             .await
             .status
             == 200
     })
     .await;
-    until("the configs are copied", async || {
-        second.get(&format!("{CONFIG}=a")).await.body == "1" && second.get(elsewhere).await.body == "1"
+    wait_until("the configs are copied", async || {
+        second.get(&format!("{CONFIG_PATH}=a")).await.body == "1" && second.get(elsewhere).await.body == "1"
     })
     .await;
-    until("what exists only here is named", async || {
-        let failures = data(second.address(), ROUTE).await["failures"].to_string();
+    wait_until("what exists only here is named", async || {
+        let failures = get_data(second.address(), SYNC_PATH).await["failures"].to_string();
         failures.contains("old")
             && failures.contains("only in the local cluster")
             && failures.contains("gray version beta")
     })
     .await;
-    let status = data(second.address(), ROUTE).await;
+    let status = get_data(second.address(), SYNC_PATH).await;
     assert_eq!(status["lost"][0]["dataId"], "a", "{status}");
     let stop = "/nacos/v3/admin/cs/config/beta?namespaceId=dev&groupName=g&dataId=a";
     request(&second, "DELETE", stop).await;
-    request(&first, "POST", &format!("{CONFIG}=later&content=1")).await;
-    until("another comparison", async || {
-        second.get(&format!("{CONFIG}=later")).await.body == "1"
+    request(&first, "POST", &format!("{CONFIG_PATH}=later&content=1")).await;
+    wait_until("another comparison", async || {
+        second.get(&format!("{CONFIG_PATH}=later")).await.body == "1"
     })
     .await;
-    assert_eq!(second.get(&format!("{CONFIG}=old")).await.body, "1");
+    assert_eq!(second.get(&format!("{CONFIG_PATH}=old")).await.body, "1");
     first.close().await;
     second.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
-    let (first, second) = (first_site().await, open().await);
-    request(&first, "POST", &format!("{CONFIG}=a&content=newer")).await;
-    until("it follows", async || {
-        ask(second.address(), "POST", &following(&first, "dev"))
+    let (first, second) = (first_site().await, start_server().await);
+    request(&first, "POST", &format!("{CONFIG_PATH}=a&content=newer")).await;
+    wait_until("it follows", async || {
+        send_request(second.address(), "POST", &start_sync_path(&first, "dev"))
             .await
             .status
             == 200
     })
     .await;
-    let text = async || second.get(&format!("{CONFIG}=a")).await.body;
-    until("the config is copied", async || text().await == "newer").await;
+    let text = async || second.get(&format!("{CONFIG_PATH}=a")).await.body;
+    wait_until("the config is copied", async || text().await == "newer").await;
     let port = first.address().port();
     first.close().await;
-    let restored = site_at(port).await;
-    until("it pauses", async || {
-        let status = data(second.address(), ROUTE).await;
+    let restored = start_site_on_port(port).await;
+    wait_until("it pauses", async || {
+        let status = get_data(second.address(), SYNC_PATH).await;
         status["isRestored"] == true && status["phase"] == "paused"
     })
     .await;
@@ -286,8 +314,8 @@ async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
             .body
             .contains("\nrnacos_follow_halted 1")
     );
-    request(&second, "PUT", &format!("{ROUTE}?action=resume")).await;
-    until("the older text is taken", async || text().await == "1").await;
+    request(&second, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
+    wait_until("the older text is taken", async || text().await == "1").await;
     restored.close().await;
     second.close().await;
 }
@@ -295,23 +323,23 @@ async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sync_works_with_any_remote_node() {
     let (mut main, second, stranger) = (
-        Cluster::of(3, Tuning::default()).await,
-        open().await,
+        Cluster::start_with_voters(3, Tuning::default()).await,
+        start_server().await,
         first_site().await,
     );
-    let nodes = main.http();
+    let nodes = main.http_addresses();
     let begin = async |url: String| {
-        let target = format!("{ROUTE}?readOnly=true&namespaces=dev&url={url}");
-        ask(second.address(), "POST", &target).await
+        let target = format!("{SYNC_PATH}?readOnly=true&namespaces=dev&url={url}");
+        send_request(second.address(), "POST", &target).await
     };
     let arrives = async |text: &str| {
-        until("the text arrives", async || {
-            ask(nodes[0], "POST", &format!("{CONFIG}=a&content={text}")).await;
-            second.get(&format!("{CONFIG}=a")).await.body == text
+        wait_until("the text arrives", async || {
+            send_request(nodes[0], "POST", &format!("{CONFIG_PATH}=a&content={text}")).await;
+            second.get(&format!("{CONFIG_PATH}=a")).await.body == text
         })
         .await;
     };
-    until("it follows", async || {
+    wait_until("it follows", async || {
         begin(format!("{},{}", nodes[2], nodes[1])).await.status == 200
     })
     .await;

@@ -9,9 +9,11 @@ use support::grpc_client as client;
 pub(crate) use support::grpc_node::{Client, GrpcResponse, Node};
 
 /// A client that listens to a config that does not exist.
-pub(crate) async fn listening(node: &Node, data_id: &str) -> Client {
+pub(crate) async fn listening_client(node: &Node, data_id: &str) -> Client {
     let mut client = node.client().await;
-    let answer = client.ask(&batch(&[(data_id, "", "")])).await;
+    let answer = client
+        .send_request(&batch_listen_request(&[(data_id, "", "")]))
+        .await;
     assert_eq!(answer.body["changedConfigs"], serde_json::json!([]));
     client
 }
@@ -24,11 +26,11 @@ pub(crate) trait ConfigClient {
 
 impl ConfigClient for Client {
     async fn query(&mut self, data_id: &str) -> GrpcResponse {
-        self.ask(&query(data_id)).await
+        self.send_request(&query(data_id)).await
     }
 
     async fn publish(&mut self, data_id: &str, content: &str) -> GrpcResponse {
-        self.ask(&publish(data_id, content)).await
+        self.send_request(&publish(data_id, content)).await
     }
 }
 
@@ -50,7 +52,7 @@ pub(crate) fn publish<'a>(data_id: &'a str, content: &'a str) -> ConfigPublishRe
 }
 
 /// Builds a listen request from tuples of Data ID, MD5 and tenant.
-pub(crate) fn batch<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchListenRequest<'a> {
+pub(crate) fn batch_listen_request<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchListenRequest<'a> {
     let contexts = keys.iter().map(|(data_id, md5, tenant)| ListenContext {
         data_id: (*data_id).into(),
         group: "g".into(),
@@ -65,7 +67,7 @@ pub(crate) fn batch<'a>(keys: &[(&'a str, &'a str, &'a str)]) -> ConfigBatchList
 }
 
 /// Returns the Data ID and tenant of a notification.
-pub(crate) fn key_of(push: &Payload) -> (String, String) {
+pub(crate) fn pushed_config_key(push: &Payload) -> (String, String) {
     let body = client::json(push);
     let text = |name: &str| body[name].as_str().expect("a text").to_owned();
     (text("dataId"), text("tenant"))

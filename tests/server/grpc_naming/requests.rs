@@ -10,7 +10,7 @@ use support::grpc_client as client;
 use support::grpc_node::Client;
 
 /// An instance with this port.
-pub(crate) fn at(port: i32) -> Instance<'static> {
+pub(crate) fn instance_with_port(port: i32) -> Instance<'static> {
     Instance {
         ip: "10.0.0.1".into(),
         port,
@@ -24,7 +24,7 @@ pub(crate) fn register(service: &str, port: i32) -> InstanceRequest<'_> {
         group_name: "g".into(),
         service_name: service.into(),
         kind: "registerInstance".into(),
-        instance: at(port),
+        instance: instance_with_port(port),
         ..InstanceRequest::default()
     }
 }
@@ -36,12 +36,12 @@ pub(crate) fn deregister(service: &str, port: i32) -> InstanceRequest<'_> {
     }
 }
 
-pub(crate) fn batch<'a>(service: &'a str, ports: &[i32]) -> BatchInstanceRequest<'a> {
+pub(crate) fn batch_register_request<'a>(service: &'a str, ports: &[i32]) -> BatchInstanceRequest<'a> {
     BatchInstanceRequest {
         group_name: "g".into(),
         service_name: service.into(),
         kind: "batchRegisterInstance".into(),
-        instances: ports.iter().map(|port| at(*port)).collect(),
+        instances: ports.iter().map(|port| instance_with_port(*port)).collect(),
         ..BatchInstanceRequest::default()
     }
 }
@@ -75,7 +75,7 @@ pub(crate) trait Subscriber {
 
 impl Subscriber for Client {
     async fn next_service_push(&mut self) -> Value {
-        let push = self.pushed().await;
+        let push = self.expect_push().await;
         assert_eq!(push.type_name(), "NotifySubscriberRequest");
         self.acknowledge(&push, "NotifySubscriberResponse").await;
         client::json(&push)
@@ -101,7 +101,7 @@ pub(crate) fn list(page: i32, size: i32) -> ServiceListRequest<'static> {
 }
 
 /// Timestamp of the service in a response or a push.
-pub(crate) fn stamp(body: &Value) -> i64 {
+pub(crate) fn service_timestamp(body: &Value) -> i64 {
     body["serviceInfo"]["lastRefTime"].as_i64().expect("a stamp")
 }
 

@@ -9,14 +9,14 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rnacos::server::Server;
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-pub(crate) const CONFIGS: &str = "/nacos/v1/cs/configs";
-pub(crate) const LISTENER: &str = "/nacos/v1/cs/configs/listener";
+pub(crate) const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
+pub(crate) const LISTENER_PATH: &str = "/nacos/v1/cs/configs/listener";
 
 /// A server with its own data directory.
 pub(crate) struct Node {
@@ -26,8 +26,8 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) async fn start(settings: &[(&str, &str)]) -> Node {
-        let folder = tempfile::tempdir().expect("a folder");
-        let dir = folder.path().display().to_string();
+        let directory = tempfile::tempdir().expect("a folder");
+        let dir = directory.path().display().to_string();
         let base = [
             ("RNACOS_DATA_DIR", dir.as_str()),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -35,12 +35,12 @@ impl Node {
         ];
         let all: Vec<_> = base.iter().chain(settings).copied().collect();
         let settings = Settings::with(&all).expect("settings");
-        let server = within("a start", Server::start(settings))
+        let server = with_timeout("a start", Server::start(settings))
             .await
             .expect("a server");
         Node {
             server,
-            _folder: folder,
+            _folder: directory,
         }
     }
 
@@ -53,13 +53,13 @@ impl Node {
 
     pub(crate) async fn stop(self) {
         assert!(
-            within("a stop", self.server.stop()).await,
+            with_timeout("a stop", self.server.stop()).await,
             "the server stops in order"
         );
     }
 }
 
-pub(crate) struct Answer {
+pub(crate) struct SimpleResponse {
     pub status: u16,
     pub headers: http::HeaderMap,
     pub body: String,
@@ -73,17 +73,17 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn with(&self, name: &'static str, value: &str) -> Client {
+    pub(crate) fn with_header(&self, name: &'static str, value: &str) -> Client {
         let mut client = self.clone();
         client.headers.push((name, value.to_owned()));
         client
     }
 
-    pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> Answer {
-        within(target, self.exchange(method, target, form)).await
+    pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
+        with_timeout(target, self.exchange(method, target, form)).await
     }
 
-    async fn exchange(&self, method: &str, target: &str, form: &str) -> Answer {
+    async fn exchange(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
         let socket = TcpStream::connect(self.address).await.expect("a connection");
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
             .await
@@ -108,7 +108,7 @@ impl Client {
         let body = body.collect().await.expect("a whole body").to_bytes();
         drop(sender);
         drop(connection.await);
-        Answer {
+        SimpleResponse {
             status: head.status.as_u16(),
             headers: head.headers,
             body: String::from_utf8_lossy(&body).into_owned(),
@@ -118,29 +118,29 @@ impl Client {
     /// Publishes a config in the group `g`.
     pub(crate) async fn publish(&self, namespace: &str, data_id: &str, content: &str) {
         let form = format!("tenant={namespace}&group=g&dataId={data_id}&content={content}");
-        let answer = self.send("POST", CONFIGS, &form).await;
+        let answer = self.send("POST", CONFIGS_PATH, &form).await;
         assert_eq!((answer.status, answer.body.as_str()), (200, "true"), "{data_id}");
     }
 
     pub(crate) async fn remove(&self, data_id: &str) {
-        let target = format!("{CONFIGS}?group=g&dataId={data_id}");
+        let target = format!("{CONFIGS_PATH}?group=g&dataId={data_id}");
         assert_eq!(self.send("DELETE", &target, "").await.body, "true");
     }
 
     /// Reads the content from this node; `None` if the config does not exist.
     pub(crate) async fn read(&self, data_id: &str) -> Option<String> {
         let answer = self
-            .send("GET", &format!("{CONFIGS}?group=g&dataId={data_id}"), "")
+            .send("GET", &format!("{CONFIGS_PATH}?group=g&dataId={data_id}"), "")
             .await;
         (answer.status == 200).then_some(answer.body)
     }
 
     /// Sends a long poll of thirty seconds. Returns the decoded body.
     pub(crate) async fn poll(&self, listening: &str) -> String {
-        let client = self.with("long-pulling-timeout", "30000");
-        let answer = client.send("POST", LISTENER, &form(listening)).await;
+        let client = self.with_header("long-pulling-timeout", "30000");
+        let answer = client.send("POST", LISTENER_PATH, &form(listening)).await;
         assert_eq!(answer.status, 200, "{}", answer.body);
-        decoded(&answer.body)
+        decode_poll_result(&answer.body)
     }
 
     /// Sends a long poll from a background task.
@@ -150,17 +150,17 @@ impl Client {
     }
 
     /// Sends a poll that returns immediately. If it waited, it would outlast the test's timeout.
-    pub(crate) async fn peek(&self, listening: &str) -> Answer {
+    pub(crate) async fn poll_without_waiting(&self, listening: &str) -> SimpleResponse {
         let client = self
-            .with("long-pulling-timeout", "600000")
-            .with("long-pulling-timeout-no-hangup", "true");
-        client.send("POST", LISTENER, &form(listening)).await
+            .with_header("long-pulling-timeout", "600000")
+            .with_header("long-pulling-timeout-no-hangup", "true");
+        client.send("POST", LISTENER_PATH, &form(listening)).await
     }
 
     /// Waits until this number of polls is waiting on this node.
-    pub(crate) async fn until_waiting(&self, polls: usize) {
+    pub(crate) async fn wait_for_pending_polls(&self, polls: usize) {
         let line = format!("\nrnacos_config_listeners_waiting {polls}\n");
-        until(&format!("{polls} polls wait"), async || {
+        wait_until(&format!("{polls} polls wait"), async || {
             self.send("GET", "/metrics", "").await.body.contains(&line)
         })
         .await;
@@ -169,12 +169,12 @@ impl Client {
 
 /// Creates an entry of `Listening-Configs` for a config of which the client has this content. An empty content means
 /// that it has none.
-pub(crate) fn entry(data_id: &str, content: &str) -> String {
+pub(crate) fn listening_entry(data_id: &str, content: &str) -> String {
     format!("{data_id}\u{2}g\u{2}{}\u{1}", md5(content))
 }
 
-/// Like `entry`, but with a namespace.
-pub(crate) fn entry_in(namespace: &str, data_id: &str, content: &str) -> String {
+/// Like `listening_entry`, but with a namespace.
+pub(crate) fn namespaced_listening_entry(namespace: &str, data_id: &str, content: &str) -> String {
     format!("{data_id}\u{2}g\u{2}{}\u{2}{namespace}\u{1}", md5(content))
 }
 
@@ -193,7 +193,7 @@ pub(crate) fn form(listening: &str) -> String {
 }
 
 /// Makes a result readable, with `|` between fields and `;` after entries.
-fn decoded(body: &str) -> String {
+fn decode_poll_result(body: &str) -> String {
     assert!(body.is_empty() || body.ends_with('\n'), "{body:?}");
     body.trim_end().replace("%02", "|").replace("%01", ";")
 }
@@ -227,7 +227,7 @@ impl Link {
         self.state.send_modify(|state| state.to = Some(to));
     }
 
-    pub(crate) fn cut(&self, is_cut: bool) {
+    pub(crate) fn set_partitioned(&self, is_cut: bool) {
         self.state.send_modify(|state| state.is_cut = is_cut);
     }
 }

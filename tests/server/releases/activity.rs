@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::{Site, ai_target, change};
+use super::{ReleaseFixture, ai_target, change};
 
 /// A line for each change, oldest first.
-async fn activity(site: &Site, token: &str, query: &str) -> Vec<String> {
+async fn activity(site: &ReleaseFixture, token: &str, query: &str) -> Vec<String> {
     let (status, page) = site
         .send(token, "GET", &format!("/v3/console/rnacos/activity?{query}"), "")
         .await;
@@ -26,7 +26,7 @@ async fn activity(site: &Site, token: &str, query: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users_see_changes_of_readable_items() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let tess = site.user("tess", "test:*:*", "r").await;
     let dana = site.user("dana", "prod:*:ai/pay", "r").await;
     let nina = site.user("nina", "prod:g:config/a", "rw").await;
@@ -36,10 +36,10 @@ async fn users_see_changes_of_readable_items() {
             .await;
     }
     for kind in ["mcp", "agent", "prompt"] {
-        site.change_ai(&site.admin, "POST", &ai_target(kind, "prod", "1.1.0", "10.0.0.1"))
+        site.change_ai_registry(&site.admin, "POST", &ai_target(kind, "prod", "1.1.0", "10.0.0.1"))
             .await;
     }
-    site.change_ai(
+    site.change_ai_registry(
         &site.admin,
         "DELETE",
         "/v3/console/ai/mcp?namespaceId=prod&mcpName=pay&withRelease=true",
@@ -49,7 +49,8 @@ async fn users_see_changes_of_readable_items() {
     site.release(json!({"changes": both, "propose": true, "reason": "about b"}))
         .await;
     let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
-    site.ask("PUT", "/v3/console/rnacos/approvals", rule).await;
+    site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
+        .await;
     let urgent = json!({"changes": [change("prod", "a", Some("3"))], "emergencyReason": "fire"});
     assert_eq!(site.try_release(&nina, &urgent).await.0, 200);
 
@@ -90,10 +91,10 @@ async fn users_see_changes_of_readable_items() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_omit_ai_registry_configs_on_request() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     site.release(json!({"changes": [change("prod", "a", Some("1"))]}))
         .await;
-    site.change_ai(
+    site.change_ai_registry(
         &site.admin,
         "POST",
         &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"),
@@ -101,7 +102,8 @@ async fn lists_omit_ai_registry_configs_on_request() {
     .await;
     for (query, count) in [("", 3), ("withoutAi=true", 1)] {
         assert_eq!(
-            site.ask("GET", "/v3/console/rnacos/configs", query).await["totalCount"],
+            site.send_admin_request("GET", "/v3/console/rnacos/configs", query)
+                .await["totalCount"],
             count
         );
     }
@@ -110,7 +112,7 @@ async fn lists_omit_ai_registry_configs_on_request() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_dry_run_reports_failing_roles() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let hash = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
     let items = json!([
         {"item": "user", "user": "ann", "password": hash},

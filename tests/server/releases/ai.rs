@@ -2,19 +2,19 @@
 
 use serde_json::{Value, json};
 
-use super::{Site, ai_target};
+use super::{ReleaseFixture, ai_target};
 
-impl Site {
+impl ReleaseFixture {
     /// Changes the AI registry, and returns the release ID.
-    pub(super) async fn change_ai(&self, token: &str, verb: &str, target: &str) -> Value {
+    pub(super) async fn change_ai_registry(&self, token: &str, verb: &str, target: &str) -> Value {
         let (status, mut data) = self.send(token, verb, target, "").await;
         assert_eq!(status, 200, "{target}: {data}");
         data["release"].take()
     }
 
-    async fn latest(&self, kind: &str) -> Value {
+    async fn latest_version(&self, kind: &str) -> Value {
         let found = self
-            .ask("GET", "/v3/console/rnacos/ai", &format!("kind={kind}&name=PA"))
+            .send_admin_request("GET", "/v3/console/rnacos/ai", &format!("kind={kind}&name=PA"))
             .await;
         found["pageItems"][0]["version"].clone()
     }
@@ -32,38 +32,38 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_reverts_prompt_version_and_reports_deletion() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let (admin, prompt) = (&site.admin, |version| {
         ai_target("prompt", "prod", version, version)
     });
-    site.change_ai(admin, "POST", &prompt("1.0.0")).await;
+    site.change_ai_registry(admin, "POST", &prompt("1.0.0")).await;
     let second = site
-        .change_ai(admin, "POST", &format!("{}&reason=shorter", prompt("1.0.1")))
+        .change_ai_registry(admin, "POST", &format!("{}&reason=shorter", prompt("1.0.1")))
         .await;
     let unaware = format!("{}&latestVersion=1.0.0", prompt("1.0.2"));
     assert_eq!(site.send(admin, "POST", &unaware, "").await.0, 409);
     let undone = site.release(json!({"undo": {"reason": "shorter"}})).await;
     assert_eq!(
-        (&undone["undoes"], site.latest("prompt").await),
+        (&undone["undoes"], site.latest_version("prompt").await),
         (&json!([second]), "1.0.0".into())
     );
     assert_eq!(site.undo(admin, &second).await, ["keep"]);
     assert_eq!(site.undo(admin, &undone["release"]).await, ["change"]);
-    assert_eq!(site.latest("prompt").await, "1.0.1");
+    assert_eq!(site.latest_version("prompt").await, "1.0.1");
     let all = "/v3/console/ai/prompt?namespaceId=prod&promptKey=pay&withRelease=true";
-    let deleted = site.change_ai(admin, "DELETE", all).await;
+    let deleted = site.change_ai_registry(admin, "DELETE", all).await;
     assert_eq!(site.undo(admin, &deleted).await, ["final"]);
     site.door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_permission_suffices_for_undo() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let dana = site.user("dana", "prod:*:ai/pay", "rw").await;
     let other = site.user("olga", "prod:*:ai/other", "rw").await;
     let server = |version| ai_target("mcp", "prod", version, "10.0.0.1") + "&latest=true";
-    site.change_ai(&dana, "POST", &server("1.0.0")).await;
-    let second = site.change_ai(&dana, "PUT", &server("2.0.0")).await;
+    site.change_ai_registry(&dana, "POST", &server("1.0.0")).await;
+    let second = site.change_ai_registry(&dana, "PUT", &server("2.0.0")).await;
     assert_eq!(
         site.try_release(&other, &json!({"undo": {"releases": [second]}}))
             .await
@@ -72,25 +72,26 @@ async fn mcp_server_permission_suffices_for_undo() {
     );
     let first =
         "/v3/console/ai/mcp/online?namespaceId=prod&mcpName=pay&version=1.0.0&latest=true&withRelease=true";
-    let back = site.change_ai(&dana, "POST", first).await;
-    assert_eq!(site.latest("mcpServer").await, "1.0.0");
+    let back = site.change_ai_registry(&dana, "POST", first).await;
+    assert_eq!(site.latest_version("mcpServer").await, "1.0.0");
     assert_eq!(site.undo(&dana, &back).await, ["change"]);
-    assert_eq!(site.latest("mcpServer").await, "2.0.0");
+    assert_eq!(site.latest_version("mcpServer").await, "2.0.0");
     site.door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proposed_version_gets_publish_time() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let proposed = ai_target("prompt", "prod", "1.0.0", "text") + "&propose=true";
     let id = site.send(&site.admin, "POST", &proposed, "").await.1["proposal"].take();
     let publish = format!("action=publish&id={id}&revision={id}");
-    site.ask("PUT", "/v3/console/rnacos/proposals", &publish).await;
+    site.send_admin_request("PUT", "/v3/console/rnacos/proposals", &publish)
+        .await;
     let rows = site
-        .ask("GET", "/v3/console/rnacos/activity", "kind=prompt")
+        .send_admin_request("GET", "/v3/console/rnacos/activity", "kind=prompt")
         .await;
     let versions = site
-        .ask(
+        .send_admin_request(
             "GET",
             "/v3/console/ai/prompt/versions",
             "namespaceId=prod&promptKey=pay&pageNo=1&pageSize=9",
@@ -102,13 +103,13 @@ async fn proposed_version_gets_publish_time() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_permission_covers_no_other_config_or_service() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let dana = site.user("dana", "prod:*:ai/*", "rw").await;
     let own = |text| json!({"namespaceId": "prod", "groupName": "agent", "dataId": "pay", "appName": "pay", "content": text});
     site.release(json!({"changes": [own("1")]})).await;
     let second = site.release(json!({"changes": [own("2")]})).await["release"].take();
     let listed = site
-        .ask("GET", "/v3/console/rnacos/configs", "withoutAi=true")
+        .send_admin_request("GET", "/v3/console/rnacos/configs", "withoutAi=true")
         .await;
     assert_eq!(listed["totalCount"], 1);
     let seen = site
@@ -125,14 +126,14 @@ async fn ai_registry_permission_covers_no_other_config_or_service() {
         ("serverSpecification", &server),
         ("endpointSpecification", &other),
     ]);
-    site.ask(
+    site.send_admin_request(
         "POST",
         "/v3/console/ai/mcp",
         &format!("namespaceId=prod&{fields}"),
     )
     .await;
     let direct = site
-        .change_ai(&dana, "PUT", &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"))
+        .change_ai_registry(&dana, "PUT", &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"))
         .await;
     for (id, is_proposed) in [(&second, false), (&second, true), (&direct, false)] {
         let undo = json!({"undo": {"releases": [id]}, "propose": is_proposed});
@@ -143,23 +144,23 @@ async fn ai_registry_permission_covers_no_other_config_or_service() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_finds_last_use_of_reason_and_keeps_recreated_prompt() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let nina = site.user("nina", "*:*:*", "rw").await;
     site.release(json!({"changes": [super::change("prod", "a", Some("1"))], "reason": "deploy"}))
         .await;
     let prompt = ai_target("prompt", "prod", "1.0.0", "text") + "&reason=deploy";
-    let first = site.change_ai(&nina, "POST", &prompt).await;
+    let first = site.change_ai_registry(&nina, "POST", &prompt).await;
     let foreseen = site
         .release(json!({"undo": {"reason": "deploy"}, "dryRun": true}))
         .await;
     assert_eq!(foreseen["undoes"], json!([first]));
-    site.ask(
+    site.send_admin_request(
         "DELETE",
         "/v3/console/ai/prompt",
         "namespaceId=prod&promptKey=pay",
     )
     .await;
-    site.change_ai(&nina, "POST", &prompt).await;
+    site.change_ai_registry(&nina, "POST", &prompt).await;
     assert_eq!(site.undo(&nina, &first).await, ["keep"]);
     site.door.close().await;
 }

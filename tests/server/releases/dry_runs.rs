@@ -9,7 +9,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use super::{Site, ai_target, change, with};
+use super::{ReleaseFixture, ai_target, change, merge_json_objects};
 
 const NAMESPACES: [&str; 2] = ["test", "prod"];
 const NAMES: [&str; 2] = ["a.json", "b.json"];
@@ -32,7 +32,7 @@ fn random_change(dice: &mut StdRng) -> Value {
         4 => variant("unknown"),
         _ => json!({}),
     };
-    with(change, more)
+    merge_json_objects(change, more)
 }
 
 fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
@@ -49,18 +49,23 @@ fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
         json!({"propose": true}),
         json!({"atMs": at_ms}),
     ];
-    with(what, pick(dice, &routes))
+    merge_json_objects(what, pick(dice, &routes))
 }
 
-async fn visible_state(site: &Site) -> Vec<Value> {
+async fn visible_state(site: &ReleaseFixture) -> Vec<Value> {
     let mut all = vec![
-        site.ask("GET", "/v3/console/rnacos/audit", "pageSize=1").await,
-        site.ask("GET", "/v3/console/rnacos/proposals", "").await,
+        site.send_admin_request("GET", "/v3/console/rnacos/audit", "pageSize=1")
+            .await,
+        site.send_admin_request("GET", "/v3/console/rnacos/proposals", "")
+            .await,
     ];
     for namespace in NAMESPACES {
         for name in NAMES {
             let query = format!("namespaceId={namespace}&groupName=g&dataId={name}&pageNo=1&pageSize=1");
-            all.push(site.ask("GET", "/v3/admin/cs/history/list", &query).await);
+            all.push(
+                site.send_admin_request("GET", "/v3/admin/cs/history/list", &query)
+                    .await,
+            );
             all.push(site.config(namespace, name).await);
         }
     }
@@ -68,7 +73,7 @@ async fn visible_state(site: &Site) -> Vec<Value> {
 }
 
 /// Strips the fields that only a real run can know from a response: the IDs of its release and its proposals.
-fn comparable((status, mut data): (u16, Value)) -> (u16, Value) {
+fn strip_generated_ids((status, mut data): (u16, Value)) -> (u16, Value) {
     if let Some(data) = data.as_object_mut() {
         data.retain(|name, _| !["release", "proposal", "moreProposals", "isDryRun"].contains(&name.as_str()));
     }
@@ -78,7 +83,7 @@ fn comparable((status, mut data): (u16, Value)) -> (u16, Value) {
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_matches_real_run() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
-    let (site, mut dice) = (Site::open().await, StdRng::seed_from_u64(seed));
+    let (site, mut dice) = (ReleaseFixture::open().await, StdRng::seed_from_u64(seed));
     let users = [
         site.admin.clone(),
         site.user("rita", "*:*:*", "r").await,
@@ -93,7 +98,7 @@ async fn dry_run_matches_real_run() {
                 pick(&mut dice, &NAMESPACES),
                 pick(&mut dice, &["off", "warn", "refuse"]),
             );
-            site.ask(
+            site.send_admin_request(
                 "PUT",
                 "/v3/console/rnacos/syntax",
                 &format!("namespaceId={namespace}&mode={mode}"),
@@ -102,13 +107,17 @@ async fn dry_run_matches_real_run() {
         }
         if round == ROUNDS / 3 {
             let rule = "namespaceId=prod&rules=%5B%7B%22dataId%22%3A%22a*%22%2C%22approvals%22%3A1%7D%5D";
-            site.ask("PUT", "/v3/console/rnacos/approvals", rule).await;
+            site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
+                .await;
         }
         let (user, request) = (pick(&mut dice, &users), random_request(&mut dice, &made));
         let about = format!("seed {seed}, round {round}: {request}");
         let before = visible_state(&site).await;
         let foreseen = site
-            .try_release(&user, &with(request.clone(), json!({"dryRun": true})))
+            .try_release(
+                &user,
+                &merge_json_objects(request.clone(), json!({"dryRun": true})),
+            )
             .await;
         assert_eq!(visible_state(&site).await, before, "{about}");
         let answer = site.try_release(&user, &request).await;
@@ -117,7 +126,11 @@ async fn dry_run_matches_real_run() {
         }
         made.extend(Some(answer.1["release"].clone()).filter(Value::is_u64));
         seen.insert((answer.0, answer.1["proposal"].is_u64()));
-        assert_eq!(comparable(foreseen), comparable(answer), "{about}");
+        assert_eq!(
+            strip_generated_ids(foreseen),
+            strip_generated_ids(answer),
+            "{about}"
+        );
     }
     let expected = [
         (200, false),
@@ -160,7 +173,7 @@ fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
 }
 
 /// Returns the newest change and the entire visible state of the AI registry. Direct addresses are service instances.
-async fn ai_registry_state(site: &Site) -> Vec<Value> {
+async fn ai_registry_state(site: &ReleaseFixture) -> Vec<Value> {
     let mut all = Vec::new();
     for (path, query) in [
         ("audit", "action=.&pageSize=1"),
@@ -169,7 +182,7 @@ async fn ai_registry_state(site: &Site) -> Vec<Value> {
         ("machines", "address=10."),
     ] {
         all.push(
-            site.ask("GET", &format!("/v3/console/rnacos/{path}"), query)
+            site.send_admin_request("GET", &format!("/v3/console/rnacos/{path}"), query)
                 .await,
         );
     }
@@ -183,7 +196,7 @@ async fn ai_registry_state(site: &Site) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_dry_run_matches_real_run() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
-    let (site, mut dice) = (Site::open().await, StdRng::seed_from_u64(seed));
+    let (site, mut dice) = (ReleaseFixture::open().await, StdRng::seed_from_u64(seed));
     let users = [
         site.admin.clone(),
         site.user("rita", "*:*:ai/*", "r").await,
@@ -197,7 +210,8 @@ async fn ai_registry_dry_run_matches_real_run() {
             let groups = ["prompt", "mcp-server", "mcp-server-versions", "agent"];
             let rules = json!(groups.map(|group| json!({"groupName": group, "approvals": 1})));
             let rules = super::form(&[("namespaceId", "prod"), ("rules", &rules.to_string())]);
-            site.ask("PUT", "/v3/console/rnacos/approvals", &rules).await;
+            site.send_admin_request("PUT", "/v3/console/rnacos/approvals", &rules)
+                .await;
         }
         let (user, (verb, target)) = (pick(&mut dice, &users), random_ai_request(&mut dice));
         let about = format!("seed {seed}, round {round}: {verb} {target}");
@@ -212,7 +226,7 @@ async fn ai_registry_dry_run_matches_real_run() {
         // A result may contain a timestamp.
         let without_result = |(status, mut data): (u16, Value)| {
             data.as_object_mut().map(|data| data.remove("result"));
-            comparable((status, data))
+            strip_generated_ids((status, data))
         };
         assert_eq!(without_result(foreseen), without_result(answer), "{about}");
     }

@@ -2,27 +2,44 @@
 
 use serde_json::{Value, json};
 
-use super::{Site, form};
+use super::{ReleaseFixture, form};
 
-const PATH: &str = "/v3/console/rnacos/namespaces";
+const NAMESPACES_PATH: &str = "/v3/console/rnacos/namespaces";
 
-async fn set(site: &Site, token: &str, name: &str, value: &str) -> u16 {
+async fn set_namespace_setting(site: &ReleaseFixture, token: &str, name: &str, value: &str) -> u16 {
     let query = form(&[("namespaceId", "prod"), (name, value)]);
-    site.send(token, "PUT", &format!("{PATH}?{query}"), "").await.0
+    site.send(token, "PUT", &format!("{NAMESPACES_PATH}?{query}"), "")
+        .await
+        .0
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writers_set_keys_allowed_to_differ_and_administrators_set_color() {
-    let site = Site::open().await;
+async fn writers_set_expected_differences_and_administrators_set_color() {
+    let site = ReleaseFixture::open().await;
     let writer = site.user("nina", "prod:*:*", "rw").await;
     let reader = site.user("rita", "prod:g:config/a", "r").await;
-    assert_eq!(set(&site, &writer, "allow", r#"["db.url","db.user"]"#).await, 200);
-    assert_eq!(set(&site, &site.admin, "forbid", r#"["db.user"]"#).await, 200);
-    assert_eq!(set(&site, &site.admin, "colour", "red").await, 200);
-    assert_eq!(set(&site, &writer, "colour", "").await, 403);
-    assert_eq!(set(&site, &reader, "allow", r#"["pool"]"#).await, 403);
+    assert_eq!(
+        set_namespace_setting(&site, &writer, "allow", r#"["db.url","db.user"]"#).await,
+        200
+    );
+    assert_eq!(
+        set_namespace_setting(&site, &site.admin, "forbid", r#"["db.user"]"#).await,
+        200
+    );
+    assert_eq!(
+        set_namespace_setting(&site, &site.admin, "colour", "red").await,
+        200
+    );
+    assert_eq!(set_namespace_setting(&site, &writer, "colour", "").await, 403);
+    assert_eq!(
+        set_namespace_setting(&site, &reader, "allow", r#"["pool"]"#).await,
+        403
+    );
     let many = Value::from_iter((0..200).map(|number| number.to_string()));
-    assert_eq!(set(&site, &writer, "allow", &many.to_string()).await, 400);
+    assert_eq!(
+        set_namespace_setting(&site, &writer, "allow", &many.to_string()).await,
+        400
+    );
     let expected = json!([{
         "namespaceId": "prod",
         "colour": "red",
@@ -30,6 +47,9 @@ async fn writers_set_keys_allowed_to_differ_and_administrators_set_color() {
         "syntax": {"mode": "off", "patterns": []},
         "rules": [],
     }]);
-    assert_eq!(site.send(&reader, "GET", PATH, "").await, (200, expected));
+    assert_eq!(
+        site.send(&reader, "GET", NAMESPACES_PATH, "").await,
+        (200, expected)
+    );
     site.door.close().await;
 }

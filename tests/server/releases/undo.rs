@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::{Site, change, with};
+use super::{ReleaseFixture, change, merge_json_objects};
 
 const NAMES: [&str; 4] = ["changed", "removed", "new", "tried"];
 
-async fn all(site: &Site) -> Vec<Value> {
+async fn all_configs(site: &ReleaseFixture) -> Vec<Value> {
     let mut all = Vec::new();
     for name in NAMES {
         all.push(site.config("prod", name).await);
@@ -14,33 +14,33 @@ async fn all(site: &Site) -> Vec<Value> {
     all
 }
 
-fn variant(name: &str, content: Option<&str>, address: &str) -> Value {
+fn gray_version_change(name: &str, content: Option<&str>, address: &str) -> Value {
     let rule = json!({"grayName": "v", "grayType": "beta", "grayRuleExp": address});
-    with(change("prod", name, content), rule)
+    merge_json_objects(change("prod", name, content), rule)
 }
 
 /// Creates a release with every kind of change. Returns its ID and the previous state.
-async fn release_everything(site: &Site) -> (Value, Vec<Value>) {
+async fn release_everything(site: &ReleaseFixture) -> (Value, Vec<Value>) {
     let attributes =
         json!({"type": "yaml", "desc": "ask the shop team", "configTags": "t", "appName": "shop"});
     let first = [
-        with(change("prod", "changed", Some("a: 1")), attributes.clone()),
-        with(change("prod", "removed", Some("b: 1")), attributes),
+        merge_json_objects(change("prod", "changed", Some("a: 1")), attributes.clone()),
+        merge_json_objects(change("prod", "removed", Some("b: 1")), attributes),
         change("prod", "tried", Some("1")),
-        variant("tried", Some("2"), "10.0.0.1"),
+        gray_version_change("tried", Some("2"), "10.0.0.1"),
     ];
     site.release(json!({"changes": first})).await;
-    let before = all(site).await;
+    let before = all_configs(site).await;
     let changes = [
-        with(
+        merge_json_objects(
             change("prod", "changed", Some("a: 2")),
             json!({"configTags": "u", "schema": "s"}),
         ),
         change("prod", "changed", Some("a: 3")),
         change("prod", "removed", None),
         change("prod", "new", Some("1")),
-        variant("tried", Some("3"), "10.0.0.2"),
-        variant("changed", Some("a: 4"), "10.0.0.2"),
+        gray_version_change("tried", Some("3"), "10.0.0.2"),
+        gray_version_change("changed", Some("a: 4"), "10.0.0.2"),
     ];
     let mut released = site.release(json!({"changes": changes, "reason": "r7"})).await;
     (released["release"].take(), before)
@@ -48,17 +48,17 @@ async fn release_everything(site: &Site) -> (Value, Vec<Value>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_restores_contents_attributes_gray_versions_and_deletions() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let (id, before) = release_everything(&site).await;
-    let after = all(&site).await;
+    let after = all_configs(&site).await;
     let undone = site
         .release(json!({"undo": {"namespaceId": "prod", "reason": "r7"}}))
         .await;
     assert_eq!(undone["undoes"], json!([id]));
-    assert_eq!(all(&site).await, before);
+    assert_eq!(all_configs(&site).await, before);
     site.release(json!({"undo": {"releases": [undone["release"]]}}))
         .await;
-    assert_eq!(all(&site).await, after);
+    assert_eq!(all_configs(&site).await, after);
     for unknown in [
         json!({"releases": [0]}),
         json!({"releases": [u64::MAX]}),
@@ -71,7 +71,7 @@ async fn undo_restores_contents_attributes_gray_versions_and_deletions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_keeps_later_changes() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let (id, mut expected) = release_everything(&site).await;
     site.release(json!({"changes": [change("prod", "new", Some("mine"))]}))
         .await;
@@ -83,7 +83,7 @@ async fn undo_keeps_later_changes() {
         .map(|it| &it["dataId"])
         .collect();
     assert_eq!(kept, ["new"]);
-    assert_eq!(all(&site).await, expected);
+    assert_eq!(all_configs(&site).await, expected);
     let again = site
         .release(json!({"changes": [change("prod", "new", Some("again"))]}))
         .await;
@@ -95,28 +95,32 @@ async fn undo_keeps_later_changes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_requires_permissions_and_emergency_under_approval_rule() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let (id, before) = release_everything(&site).await;
-    let after = all(&site).await;
+    let after = all_configs(&site).await;
     let partly = site.user("paul", "prod:g:config/changed", "rw").await;
     let night = site.user("nina", "prod:*:*", "rw").await;
     site.allow_emergencies("nina").await;
     let undo = json!({"undo": {"releases": [id]}});
     assert_eq!(site.try_release(&partly, &undo).await.0, 403);
     let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
-    site.ask("PUT", "/v3/console/rnacos/approvals", rule).await;
-    assert_ne!(site.try_release(&night, &undo).await.0, 200);
-    assert_eq!(all(&site).await, after);
-    let (status, _) = site
-        .try_release(&night, &with(undo, json!({"emergencyReason": "down"})))
+    site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
         .await;
-    assert_eq!((status, all(&site).await), (200, before));
+    assert_ne!(site.try_release(&night, &undo).await.0, 200);
+    assert_eq!(all_configs(&site).await, after);
+    let (status, _) = site
+        .try_release(
+            &night,
+            &merge_json_objects(undo, json!({"emergencyReason": "down"})),
+        )
+        .await;
+    assert_eq!((status, all_configs(&site).await), (200, before));
     site.door.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn multi_entry_release_is_reverted_completely() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let mut id = Value::Null;
     for part in 0..2 {
         let changes = (0..600).map(|number| change("prod", &format!("c{part}-{number}"), Some("1")));
@@ -128,7 +132,7 @@ async fn multi_entry_release_is_reverted_completely() {
     let undone = site.release(json!({"undo": {"releases": [id]}})).await;
     assert_eq!(undone["entries"], 2);
     let namespace = site
-        .ask("GET", "/v3/admin/core/namespace", "namespaceId=prod")
+        .send_admin_request("GET", "/v3/admin/core/namespace", "namespaceId=prod")
         .await;
     assert_eq!(namespace["configCount"], 0);
     site.door.close().await;
@@ -136,7 +140,7 @@ async fn multi_entry_release_is_reverted_completely() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repeated_undo_steps_back_and_skips_releases_of_other_users() {
-    let site = Site::open().await;
+    let site = ReleaseFixture::open().await;
     let other = site.user("olga", "prod:*:*", "rw").await;
     let release =
         |name, text, reason| json!({"changes": [change("prod", name, Some(text))], "reason": reason});

@@ -4,10 +4,10 @@ use proto::nacos::naming::SubscribeServiceRequest;
 use rnacos::server::Tuning;
 use serde_json::{Value, json};
 
-use super::operators::{connected, get, wait_for_response};
+use super::operators::{connect_client, get, wait_for_response};
 use super::writers::call;
 use support::cluster::Cluster;
-use support::wait::until;
+use support::wait::wait_until;
 
 /// The heartbeats of this instance time out after one second, and it is removed after eight.
 const SHORT_HEARTBEAT_TIMEOUTS: &str = "metadata=preserved.heart.beat.interval%3D500%2Cpreserved.heart.beat.timeout%3D1000%2C\
@@ -15,8 +15,8 @@ const SHORT_HEARTBEAT_TIMEOUTS: &str = "metadata=preserved.heart.beat.interval%3
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
-    let cluster = Cluster::of(2, Tuning::default()).await;
-    let http = cluster.http();
+    let cluster = Cluster::start_with_voters(2, Tuning::default()).await;
+    let http = cluster.http_addresses();
     for node in &http {
         get(*node, "/v1/ns/service/list?pageNo=1&pageSize=1").await;
     }
@@ -26,7 +26,7 @@ async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
     let machine = "/v3/console/rnacos/machines?address=10.0.0.7";
     for node in &http {
         let shown = |found: &Value| found["healthy"] == false;
-        let found = wait_for_response(*node, list, |told| shown(&told["data"]["pageItems"][0])).await;
+        let found = wait_for_response(*node, list, |reported| shown(&reported["data"]["pageItems"][0])).await;
         let by_machine = get(*node, machine).await;
         for found in [&found["data"]["pageItems"][0], &by_machine["data"][0]] {
             let ms = |name: &str| found[name].as_i64().unwrap_or_else(|| panic!("{name}: {found}"));
@@ -36,7 +36,7 @@ async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
     }
     let lost = "/v3/console/rnacos/services";
     for node in &http {
-        wait_for_response(*node, lost, |told| told["data"]["lost"][0]["name"] == "s").await;
+        wait_for_response(*node, lost, |reported| reported["data"]["lost"][0]["name"] == "s").await;
     }
     let dismiss = format!("{lost}/lost?serviceName=s");
     assert_eq!(call(http[1], "DELETE", &dismiss, "").await.0, 200);
@@ -48,9 +48,9 @@ async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_reports_client_subscriptions() {
-    let cluster = Cluster::of(2, Tuning::default()).await;
-    let http = cluster.http();
-    let (mut client, _stream) = connected(&cluster, 2, "10.1.4.1").await;
+    let cluster = Cluster::start_with_voters(2, Tuning::default()).await;
+    let http = cluster.http_addresses();
+    let (mut client, _stream) = connect_client(&cluster, 2, "10.1.4.1").await;
     let subscribed = client
         .call(&SubscribeServiceRequest {
             group_name: "g".into(),
@@ -64,17 +64,17 @@ async fn every_node_reports_client_subscriptions() {
     let id = ids["data"][0].as_str().expect("a client");
     let of = |list: &str| format!("/v3/admin/ns/client/{list}?clientId={id}");
     // The nodes may not be connected yet.
-    until("the other node tells", async || {
+    wait_until("the other node tells", async || {
         call(http[0], "GET", &of("subscribe/list"), "").await.0 == 200
     })
     .await;
     for node in &http {
-        let told = get(*node, &of("subscribe/list")).await;
-        assert_eq!(told["data"][0]["serviceName"], "s", "{told}");
-        let address = told["data"][0]["subscriberInfo"]["address"].as_str();
+        let reported = get(*node, &of("subscribe/list")).await;
+        assert_eq!(reported["data"][0]["serviceName"], "s", "{reported}");
+        let address = reported["data"][0]["subscriberInfo"]["address"].as_str();
         assert!(
             address.is_some_and(|address| address.starts_with("10.1.4.1:")),
-            "{told}"
+            "{reported}"
         );
         assert_eq!(get(*node, &of("publish/list")).await["data"], json!([]));
     }

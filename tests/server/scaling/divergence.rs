@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use cli::Exit;
-use cli::cluster::{ClusterAction, ClusterOutcome, View, exit};
+use cli::cluster::{ClusterAction, ClusterOutcome, ClusterView, outcome_exit_code};
 use domain::state::State;
 use raft::{EntryKind, LogBase};
 use rnacos::server::Tuning;
@@ -12,29 +12,29 @@ use storage::{DataDir, Options};
 
 use super::writers::call;
 use support::cluster::Cluster;
-use support::wait::until;
+use support::wait::wait_until;
 
 const SKIPPED_DATA_ID: &str = "left-out";
 
-fn copy(from: &Path, to: &Path) {
+fn copy_directory(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a folder");
     for entry in std::fs::read_dir(from).expect("a folder") {
         let entry = entry.expect("an entry");
         let target = to.join(entry.file_name());
         match entry.file_type().expect("a type").is_dir() {
-            true => copy(&entry.path(), &target),
+            true => copy_directory(&entry.path(), &target),
             false => drop(std::fs::copy(entry.path(), target).expect("copies")),
         }
     }
 }
 
 /// Applies the log of a stopped node, but skips one publish while marking it as applied.
-fn apply_without_one(folder: &Path) {
-    let opened = DataDir::open(folder)
+fn apply_log_skipping_one_publish(dir: &Path) {
+    let opened = DataDir::open(dir)
         .expect("a folder")
         .start(Options::default())
         .expect("opens");
-    let from = opened.tables.applied().id.index.next();
+    let from = opened.tables.applied_position().id.index.next();
     let to = opened.recovered.last.index.next();
     let entries = opened.reader.entries(from..to, usize::MAX).expect("the log");
     let is_left_out = |payload: &[u8]| {
@@ -58,9 +58,13 @@ fn apply_without_one(folder: &Path) {
 }
 
 /// Polls the cluster status until it satisfies `is_it`.
-async fn wait_for_view(cluster: &Cluster, what: &str, is_it: impl Fn(&View) -> bool) -> View {
-    until(what, async || {
-        let view = cluster.view().await;
+async fn wait_for_cluster_status(
+    cluster: &Cluster,
+    what: &str,
+    is_it: impl Fn(&ClusterView) -> bool,
+) -> ClusterView {
+    wait_until(what, async || {
+        let view = cluster.cluster_status().await;
         if is_it(&view) {
             Ok(view)
         } else {
@@ -72,44 +76,47 @@ async fn wait_for_view(cluster: &Cluster, what: &str, is_it: impl Fn(&View) -> b
 
 #[tokio::test(flavor = "multi_thread")]
 async fn diverged_node_is_reported_and_advised_repair_works() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let publish = async |cluster: &Cluster, name: &str| {
         let body = format!("dataId={name}&group=g&content=c");
-        let answer = call(cluster.http()[0], "POST", "/v1/cs/configs", &body).await;
+        let answer = call(cluster.http_addresses()[0], "POST", "/v1/cs/configs", &body).await;
         assert_eq!(answer, (200, "true".to_owned()));
     };
     publish(&cluster, "kept").await;
-    let stopped = cluster.take(3).halt().await;
-    let (state, aside) = (stopped.folder().join("state"), stopped.folder().join("earlier"));
-    copy(&state, &aside);
+    let stopped = cluster.take(3).stop_keeping_data().await;
+    let (state, aside) = (
+        stopped.data_dir().join("state"),
+        stopped.data_dir().join("earlier"),
+    );
+    copy_directory(&state, &aside);
     publish(&cluster, SKIPPED_DATA_ID).await;
     cluster.add(stopped.try_start().await.expect("it starts"));
-    cluster.settle().await;
-    let stopped = cluster.take(3).halt().await;
+    cluster.wait_until_applied().await;
+    let stopped = cluster.take(3).stop_keeping_data().await;
     // The state is rolled back to an earlier one, as after a crash. The missing rows are reapplied from the log.
     std::fs::remove_dir_all(&state).expect("removes");
     std::fs::rename(&aside, &state).expect("renames");
-    apply_without_one(stopped.folder());
+    apply_log_skipping_one_publish(stopped.data_dir());
     cluster.add(stopped.try_start().await.expect("it starts"));
-    cluster.settle().await;
+    cluster.wait_until_applied().await;
 
-    let view = wait_for_view(&cluster, "node 3 is named", |view| {
+    let view = wait_for_cluster_status(&cluster, "node 3 is named", |view| {
         view.members[2].differs_since.is_some()
     })
     .await;
     assert_eq!(view.members[2].state, "differs from the majority");
-    let told = view.attention.join("\n");
+    let reported = view.attention.join("\n");
     assert!(
-        told.contains("the data of node 3 differs from that of node 1, 2"),
-        "{told}"
+        reported.contains("the data of node 3 differs from that of node 1, 2"),
+        "{reported}"
     );
-    assert!(told.contains("`rnacos cluster remove 3`"), "{told}");
+    assert!(reported.contains("`rnacos cluster remove 3`"), "{reported}");
     assert_eq!(
-        exit(&Ok(ClusterOutcome::View(Box::new(view)))),
+        outcome_exit_code(&Ok(ClusterOutcome::View(Box::new(view)))),
         Exit::NeedsAttention
     );
-    for (place, address) in cluster.http().into_iter().enumerate() {
-        let status = until("it says how it is", async || {
+    for (place, address) in cluster.http_addresses().into_iter().enumerate() {
+        let status = wait_until("it says how it is", async || {
             let (status, body) = call(address, "GET", "/health", "").await;
             let differs = status == 503 && body.contains("data of node 3");
             (differs || (place < 2 && status == 200)).then_some(status)
@@ -119,10 +126,10 @@ async fn diverged_node_is_reported_and_advised_repair_works() {
     }
 
     cluster.take(3).stop().await;
-    cluster.done(ClusterAction::Remove { id: 3 }).await;
+    cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
     cluster.join(3).await;
     cluster.wait_for_voters(&[1, 2, 3]).await;
-    let view = wait_for_view(&cluster, "all are well again", View::is_healthy).await;
+    let view = wait_for_cluster_status(&cluster, "all are well again", ClusterView::is_healthy).await;
     assert!(view.members.iter().all(|member| member.differs_since.is_none()));
     cluster.stop().await;
 }

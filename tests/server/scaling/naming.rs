@@ -7,21 +7,21 @@ use rnacos::server::Tuning;
 
 use super::writers::call;
 use support::cluster::Cluster;
-use support::grpc_client::{Client, Outcome};
-use support::wait::until;
+use support::grpc_client::{CallOutcome, Client};
+use support::wait::wait_until;
 
-const SERVICES: usize = 20;
+const SERVICE_COUNT: usize = 20;
 
 /// Registers an instance in each service.
 async fn register(address: SocketAddr, ip: &str) {
-    for service in 0..SERVICES {
+    for service in 0..SERVICE_COUNT {
         let target = format!("/v1/ns/instance?serviceName=s{service}&ip={ip}&port=80");
         assert_eq!(call(address, "POST", &target, "").await, (200, "ok".to_owned()));
     }
 }
 
 /// Addresses of a service's instances; `None` while the node responds that it is not ready.
-async fn ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
+async fn instance_ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
     let (status, body) = call(
         address,
         "GET",
@@ -40,28 +40,29 @@ async fn ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
 
 /// Waits until a node lists exactly these instances in every service.
 async fn wait_until_listed(address: SocketAddr, expected: &[&str]) {
-    for service in 0..SERVICES {
-        until(&format!("s{service} at {address}"), async || {
-            match ips(address, service).await {
+    for service in 0..SERVICE_COUNT {
+        wait_until(
+            &format!("s{service} at {address}"),
+            async || match instance_ips(address, service).await {
                 Some(found) if found == expected => Ok(()),
                 other => Err(other),
-            }
-        })
+            },
+        )
         .await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn instance_registered_on_any_node_is_listed_on_all() {
-    let cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     for (node, ip) in http.iter().zip(["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
         register(*node, ip).await;
     }
     for node in &http {
         wait_until_listed(*node, &["10.0.0.1", "10.0.0.2", "10.0.0.3"]).await;
     }
-    for service in 0..SERVICES {
+    for service in 0..SERVICE_COUNT {
         let target = format!("/v1/ns/instance?serviceName=s{service}&ip=10.0.0.2&port=80");
         assert_eq!(call(http[0], "DELETE", &target, "").await.0, 200);
     }
@@ -73,21 +74,21 @@ async fn instance_registered_on_any_node_is_listed_on_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_node_lists_everything_or_reports_not_ready() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     register(http[0], "10.0.0.1").await;
     for node in &http {
         wait_until_listed(*node, &["10.0.0.1"]).await;
     }
-    let stopped = cluster.take(2).halt().await;
-    for node in cluster.http() {
+    let stopped = cluster.take(2).stop_keeping_data().await;
+    for node in cluster.http_addresses() {
         wait_until_listed(node, &["10.0.0.1"]).await;
     }
     let back = stopped.try_start().await.expect("it starts");
     let address = back.server().http_address();
     cluster.add(back);
-    for service in 0..SERVICES {
-        let first = until("it gets ready", async || ips(address, service).await).await;
+    for service in 0..SERVICE_COUNT {
+        let first = wait_until("it gets ready", async || instance_ips(address, service).await).await;
         assert_eq!(first, ["10.0.0.1"], "s{service}: its first answer");
     }
     cluster.stop().await;
@@ -95,14 +96,17 @@ async fn restarted_node_lists_everything_or_reports_not_ready() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn isolated_node_serves_registrations_heartbeats_and_queries() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     register(http[0], "10.0.0.1").await;
     wait_until_listed(http[2], &["10.0.0.1"]).await;
-    let _others = (cluster.take(1).halt().await, cluster.take(2).halt().await);
+    let _others = (
+        cluster.take(1).stop_keeping_data().await,
+        cluster.take(2).stop_keeping_data().await,
+    );
     register(http[2], "10.0.0.3").await;
     wait_until_listed(http[2], &["10.0.0.1", "10.0.0.3"]).await;
-    for service in 0..SERVICES {
+    for service in 0..SERVICE_COUNT {
         for ip in ["10.0.0.1", "10.0.0.3"] {
             let target = format!("/v1/ns/instance/beat?serviceName=s{service}&ip={ip}&port=80");
             let (status, answer) = call(http[2], "PUT", &target, "").await;
@@ -115,9 +119,9 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
 
 /// Waits until the node accepts a client.
 async fn wait_until_accepted(address: SocketAddr) -> Client {
-    until("it takes clients", async || {
+    wait_until("it takes clients", async || {
         let mut client = Client::connect(address).await;
-        let codes = client.call_as("ServerCheckRequest", b"{}").await.codes();
+        let codes = client.call_with_type("ServerCheckRequest", b"{}").await.codes();
         (codes == (200, 0)).then_some(client)
     })
     .await
@@ -127,43 +131,48 @@ async fn wait_until_accepted(address: SocketAddr) -> Client {
 /// to config queries in a way that means "deleted".
 #[tokio::test(flavor = "multi_thread")]
 async fn node_started_without_majority_accepts_clients() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let config = call(
-        cluster.http()[0],
+        cluster.http_addresses()[0],
         "POST",
         "/v1/cs/configs",
         "dataId=c&group=g&content=x",
     );
     assert_eq!(config.await.0, 200);
-    register(cluster.http()[1], "10.0.0.1").await;
-    cluster.settle().await;
-    let stopped = cluster.take(2).halt().await;
+    register(cluster.http_addresses()[1], "10.0.0.1").await;
+    cluster.wait_until_applied().await;
+    let stopped = cluster.take(2).stop_keeping_data().await;
     cluster.take(1).stop().await;
     cluster.take(3).stop().await;
 
     let node = stopped.try_start().await.expect("it starts");
     // The other nodes stay down, so a node that waited for a leader would never accept the client.
     let client = wait_until_accepted(node.server().grpc_address()).await;
-    let (mut client, _stream, _) = client.registered().await;
+    let (mut client, _stream, _) = client.register_connection().await;
     let instance = r#"{"type":"registerInstance","serviceName":"s0","groupName":"DEFAULT_GROUP","namespace":"public",
         "instance":{"ip":"10.0.0.9","port":80,"ephemeral":true}}"#;
-    let registered = client.call_as("InstanceRequest", instance.as_bytes()).await;
+    let registered = client
+        .call_with_type("InstanceRequest", instance.as_bytes())
+        .await;
     assert_eq!(registered.codes(), (200, 0));
     for name in ["c", "unheard-of"] {
         let query = format!(r#"{{"dataId":"{name}","group":"g","tenant":""}}"#);
         let answer = client
-            .call_as("ConfigQueryRequest", query.as_bytes())
+            .call_with_type("ConfigQueryRequest", query.as_bytes())
             .await
-            .answer();
+            .expect_response();
         let kind = answer.type_name().to_owned();
-        let told = (&*kind, Outcome::Answer(answer).codes());
+        let reported = (&*kind, CallOutcome::Answer(answer).codes());
         // On a slow machine this can happen so late that the node already returns old configs.
-        let old = name == "c" && told == ("ConfigQueryResponse", (200, 0));
-        assert!(old || told == ("ErrorResponse", (300, 300)), "{name}: {told:?}");
+        let old = name == "c" && reported == ("ConfigQueryResponse", (200, 0));
+        assert!(
+            old || reported == ("ErrorResponse", (300, 300)),
+            "{name}: {reported:?}"
+        );
     }
     // By now the node has waited long enough for earlier clients. None of them has registered again.
-    let first = until("it gets ready", async || {
-        ips(node.server().http_address(), 0).await
+    let first = wait_until("it gets ready", async || {
+        instance_ips(node.server().http_address(), 0).await
     })
     .await;
     assert_eq!(first, ["10.0.0.9"]);

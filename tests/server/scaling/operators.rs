@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 use super::writers::call;
 use support::cluster::Cluster;
-use support::grpc_client::{Client, Stream, json as body_of, setup};
-use support::wait::until;
+use support::grpc_client::{Client, Stream, json as body_of, setup_request};
+use support::wait::wait_until;
 
 /// Waits until the registry of a new node responds. It returns 503 until it has all records.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
@@ -28,7 +28,7 @@ pub(super) async fn wait_for_response(
     target: &str,
     is_right: impl Fn(&Value) -> bool,
 ) -> Value {
-    until(&format!("{target} at {address}"), async || {
+    wait_until(&format!("{target} at {address}"), async || {
         let answer = get(address, target).await;
         if is_right(&answer) {
             Ok(answer)
@@ -40,18 +40,18 @@ pub(super) async fn wait_for_response(
 }
 
 /// Connects a client with its own IP address to one node.
-pub(super) async fn connected(cluster: &Cluster, node: u64, ip: &str) -> (Client, Stream) {
+pub(super) async fn connect_client(cluster: &Cluster, node: u64, ip: &str) -> (Client, Stream) {
     let address = cluster.node(node).server().grpc_address();
-    Client::connect_with_setup(address, &setup(), ip).await
+    Client::connect_with_setup(address, &setup_request(), ip).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_lists_cluster_wide_subscribers() {
-    let cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     let mut clients = Vec::new();
     for node in 1..=3 {
-        let (mut client, stream) = connected(&cluster, node, &format!("10.1.0.{node}")).await;
+        let (mut client, stream) = connect_client(&cluster, node, &format!("10.1.0.{node}")).await;
         let subscribed = client
             .call(&SubscribeServiceRequest {
                 group_name: "g".into(),
@@ -64,16 +64,16 @@ async fn any_node_lists_cluster_wide_subscribers() {
         clients.push((client, stream));
     }
     let target = "/v1/ns/service/subscribers?serviceName=g@@s";
-    let ips = |told: &Value| {
-        let shown = told["subscribers"].as_array().expect("subscribers");
+    let ips = |reported: &Value| {
+        let shown = reported["subscribers"].as_array().expect("subscribers");
         shown
             .iter()
             .map(|one| one["ip"].as_str().expect("an address").to_owned())
             .collect::<Vec<_>>()
     };
     for node in &http {
-        let told = wait_for_response(*node, target, |told| told["count"] == 3).await;
-        assert_eq!(ips(&told), ["10.1.0.1", "10.1.0.2", "10.1.0.3"]);
+        let reported = wait_for_response(*node, target, |reported| reported["count"] == 3).await;
+        assert_eq!(ips(&reported), ["10.1.0.1", "10.1.0.2", "10.1.0.3"]);
         let page = get(*node, &format!("{target}&pageNo=2&pageSize=2")).await;
         assert_eq!(
             (&page["count"], ips(&page)),
@@ -89,12 +89,12 @@ async fn any_node_lists_cluster_wide_subscribers() {
 /// missing.
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_lists_cluster_wide_listeners() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     let md5 = "0123456789abcdef0123456789abcdef";
     let mut clients = Vec::new();
     for node in [1, 3] {
-        let (mut client, stream) = connected(&cluster, node, &format!("10.1.3.{node}")).await;
+        let (mut client, stream) = connect_client(&cluster, node, &format!("10.1.3.{node}")).await;
         let context = |data_id: &'static str, tenant: &'static str| ListenContext {
             data_id: data_id.into(),
             group: "g".into(),
@@ -120,17 +120,17 @@ async fn any_node_lists_cluster_wide_listeners() {
         assert_eq!(get(*node, of_address).await["lisentersGroupkeyStatus"], what);
     }
     let own = |target: &str| format!("{target}&aggregation=false");
-    let told = get(http[0], &own(of_config)).await;
+    let reported = get(http[0], &own(of_config)).await;
     assert_eq!(
-        told,
+        reported,
         json!({"collectStatus": 200, "lisentersGroupkeyStatus": {"10.1.3.1": md5}})
     );
-    let told = get(http[0], &own(of_address)).await;
-    assert_eq!(told["lisentersGroupkeyStatus"], json!({}));
-    cluster.take(3).halt().await;
-    let told = get(http[1], of_config).await;
+    let reported = get(http[0], &own(of_address)).await;
+    assert_eq!(reported["lisentersGroupkeyStatus"], json!({}));
+    cluster.take(3).stop_keeping_data().await;
+    let reported = get(http[1], of_config).await;
     assert_eq!(
-        told,
+        reported,
         json!({"collectStatus": 200, "lisentersGroupkeyStatus": {"10.1.3.1": md5}})
     );
     cluster.stop().await;
@@ -139,22 +139,22 @@ async fn any_node_lists_cluster_wide_listeners() {
 /// The response lists a node that did not reply, and omits its data.
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_reports_and_rebalances_client_distribution() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     let mut clients = Vec::new();
     for number in 0..10 {
-        clients.push(connected(&cluster, 2, &format!("10.1.1.{number}")).await);
+        clients.push(connect_client(&cluster, 2, &format!("10.1.1.{number}")).await);
     }
     for target in ["/v2/core/loader/cluster", "/v3/admin/core/loader/cluster"] {
-        let told = get(http[0], target).await;
-        let told = told.get("data").unwrap_or(&told);
-        assert_eq!(told["total"], 10, "{told}");
+        let reported = get(http[0], target).await;
+        let reported = reported.get("data").unwrap_or(&reported);
+        assert_eq!(reported["total"], 10, "{reported}");
         assert_eq!(
-            (&told["max"], &told["min"], &told["avg"]),
+            (&reported["max"], &reported["min"], &reported["avg"]),
             (&json!(10), &json!(0), &json!(3))
         );
         assert_eq!(
-            (&told["memberCount"], &told["completed"]),
+            (&reported["memberCount"], &reported["completed"]),
             (&json!(3), &json!(true))
         );
     }
@@ -184,10 +184,10 @@ async fn any_node_reports_and_rebalances_client_distribution() {
     }
     assert_eq!(moved, 7);
 
-    let _gone = cluster.take(3).halt().await;
-    let told = get(http[0], "/v2/core/loader/cluster").await;
+    let _gone = cluster.take(3).stop_keeping_data().await;
+    let reported = get(http[0], "/v2/core/loader/cluster").await;
     assert_eq!(
-        (&told["metricsCount"], &told["completed"]),
+        (&reported["metricsCount"], &reported["completed"]),
         (&json!(2), &json!(false))
     );
     let servers = get(http[0], "/v1/ns/operator/servers?healthy=true").await;
@@ -200,10 +200,10 @@ async fn any_node_reports_and_rebalances_client_distribution() {
 /// queried, and clients that do not reply are omitted.
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_reports_client_caches() {
-    let cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
-    let (_client, mut stream) = connected(&cluster, 3, "10.1.2.1").await;
-    let (_other, _other_stream) = connected(&cluster, 3, "10.1.2.2").await;
+    let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
+    let (_client, mut stream) = connect_client(&cluster, 3, "10.1.2.1").await;
+    let (_other, _other_stream) = connect_client(&cluster, 3, "10.1.2.2").await;
     let answering = tokio::spawn(async move {
         let mut asked = Vec::new();
         for _ in 0..3 {
@@ -216,17 +216,23 @@ async fn any_node_reports_client_caches() {
                 "metrics": {"app-1": {"listenConfigSize": "2"}},
             });
             let answer = serde_json::to_vec(&answer).expect("JSON");
-            stream.send_as("ClientConfigMetricResponse", &answer).await;
+            stream.send_with_type("ClientConfigMetricResponse", &answer).await;
             asked.push(question["metricsKeys"].clone());
         }
         (asked, stream)
     });
-    let said = json!({"app-1": {"listenConfigSize": "2"}});
+    let output = json!({"app-1": {"listenConfigSize": "2"}});
     let of = "ip=10.1.2.1&dataId=d&group=g&groupName=g";
-    assert_eq!(get(http[0], &format!("/v1/cs/metrics/cluster?{of}")).await, said);
-    assert_eq!(get(http[2], &format!("/v1/cs/metrics/current?{of}")).await, said);
+    assert_eq!(
+        get(http[0], &format!("/v1/cs/metrics/cluster?{of}")).await,
+        output
+    );
+    assert_eq!(
+        get(http[2], &format!("/v1/cs/metrics/current?{of}")).await,
+        output
+    );
     let v3 = get(http[1], &format!("/v3/admin/cs/metrics/cluster?{of}")).await;
-    assert_eq!(v3["data"], json!({"app-1": said["app-1"], "complete": true}));
+    assert_eq!(v3["data"], json!({"app-1": output["app-1"], "complete": true}));
     let (asked, _stream) = answering.await.expect("the client");
     let keys = json!([
         {"type": "cacheData", "key": "d+g"},
@@ -247,8 +253,8 @@ async fn any_node_reports_client_caches() {
 /// node only, it is lost when that node stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_apply_cluster_wide_or_per_node() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    let http = cluster.http();
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let http = cluster.http_addresses();
     let switches = "/v1/ns/operator/switches";
     let turn = async |node: SocketAddr, entry: &str, value: &str, more: &str| {
         let target = format!("{switches}?entry={entry}&value={value}{more}");
@@ -262,10 +268,10 @@ async fn switches_apply_cluster_wide_or_per_node() {
     turn(http[1], "check", "false", "").await;
     turn(http[2], "defaultInstanceEphemeral", "false", "&debug=true").await;
     let is = |interval: u64, here: bool| {
-        move |told: &Value| {
-            told["clientBeatInterval"] == interval
-                && told["healthCheckEnabled"] == false
-                && told["defaultInstanceEphemeral"] == here
+        move |reported: &Value| {
+            reported["clientBeatInterval"] == interval
+                && reported["healthCheckEnabled"] == false
+                && reported["defaultInstanceEphemeral"] == here
         }
     };
     for (node, here) in http.iter().zip([true, true, false]) {
@@ -276,7 +282,7 @@ async fn switches_apply_cluster_wide_or_per_node() {
     for (node, here) in http.iter().zip([true, true, false]) {
         wait_for_response(*node, switches, is(6_000, here)).await;
     }
-    let stopped = cluster.take(3).halt().await;
+    let stopped = cluster.take(3).stop_keeping_data().await;
     let back = stopped.try_start().await.expect("it starts");
     let address = back.server().http_address();
     cluster.add(back);
@@ -286,7 +292,7 @@ async fn switches_apply_cluster_wide_or_per_node() {
 }
 
 async fn wait_until_node_ready(address: SocketAddr) {
-    until("it gets ready", async || {
+    wait_until("it gets ready", async || {
         call(address, "GET", "/v1/ns/operator/metrics", "").await.0 != 503
     })
     .await;

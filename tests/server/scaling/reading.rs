@@ -7,11 +7,11 @@ use support::cluster::Cluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn linearizable_reads_are_rejected_without_majority() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let http = cluster.node(1).server().http_address();
     let published = call(http, "POST", "/v2/cs/config", "dataId=c&groupName=g&content=x");
     assert_eq!(published.await.0, 200);
-    cluster.settle().await;
+    cluster.wait_until_applied().await;
     cluster.take(2).stop().await;
     cluster.take(3).stop().await;
 

@@ -1,18 +1,18 @@
 //! The server list reflects the membership, regardless of which nodes are running.
 
 use cli::cluster::ClusterAction;
-use support::cluster::{Cluster, Node, Running};
+use support::cluster::{Cluster, Node, RunningNode};
 use support::test_server::read_response;
-use support::wait::until;
+use support::wait::wait_until;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-async fn start(mut node: Node, client_address: Option<&'static str>) -> Running {
+async fn start(mut node: Node, client_address: Option<&'static str>) -> RunningNode {
     node.client_address = client_address;
     node.try_start().await.expect("the node starts")
 }
 
-async fn list(node: &Running) -> (u16, String) {
+async fn list(node: &RunningNode) -> (u16, String) {
     let mut socket = TcpStream::connect(node.server().http_address())
         .await
         .expect("a connection");
@@ -22,15 +22,15 @@ async fn list(node: &Running) -> (u16, String) {
     (answer.status, answer.body)
 }
 
-async fn wait_for_server_list(node: &Running, expected: &str) {
-    until(expected, async || list(node).await == (200, expected.to_owned())).await;
+async fn wait_for_server_list(node: &RunningNode, expected: &str) {
+    wait_until(expected, async || list(node).await == (200, expected.to_owned())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_are_listed_until_removed() {
-    let mut cluster = Cluster::of(1, Default::default()).await;
+    let mut cluster = Cluster::start_with_voters(1, Default::default()).await;
     assert_eq!(list(cluster.node(1)).await.0, 404);
-    let first = cluster.take(1).halt().await;
+    let first = cluster.take(1).stop_keeping_data().await;
     cluster.add(start(first, Some("a:1")).await);
     wait_for_server_list(cluster.node(1), "a:1\n").await;
     for (id, address) in [(2, "b:2"), (3, "c:3")] {
@@ -43,20 +43,20 @@ async fn members_are_listed_until_removed() {
 
     // Node 2 learns the address of the stopped node 3 from node 1, which learns the new one of node 2.
     cluster.take(3).stop().await;
-    let second = cluster.take(2).halt().await;
+    let second = cluster.take(2).stop_keeping_data().await;
     assert_eq!(list(cluster.node(1)).await, (200, "a:1\nb:2\nc:3\n".to_owned()));
     cluster.add(start(second, Some("d:4")).await);
     for id in 1..=2 {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\nc:3\n").await;
     }
     cluster.leader().await;
-    cluster.done(ClusterAction::Remove { id: 3 }).await;
+    cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
     for id in 1..=2 {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\n").await;
     }
 
     cluster.take(2).stop().await;
-    let first = cluster.take(1).halt().await;
+    let first = cluster.take(1).stop_keeping_data().await;
     cluster.add(start(first, Some("a:1")).await);
     assert_eq!(list(cluster.node(1)).await.0, 503, "it knows only itself");
     cluster.stop().await;

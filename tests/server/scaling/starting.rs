@@ -9,16 +9,16 @@ use tokio::net::TcpStream;
 
 use super::writers::call;
 use support::cluster::{Cluster, Node};
-use support::wait::{until, within};
+use support::wait::{wait_until, with_timeout};
 
 /// Number of configs. Large enough that a node needs some time to apply them.
-const CONFIGS: usize = 200;
+const CONFIG_COUNT: usize = 200;
 const CONTENT_BYTES: usize = 20_000;
 
 /// Writes configs with this prefix, and then a persistent instance.
 async fn write(address: SocketAddr, name: &str) {
     let content = "x".repeat(CONTENT_BYTES);
-    for number in 0..CONFIGS {
+    for number in 0..CONFIG_COUNT {
         let body = format!("dataId={name}-{number}&group=g&content={content}");
         assert_eq!(
             call(address, "POST", "/v1/cs/configs", &body).await,
@@ -31,7 +31,7 @@ async fn write(address: SocketAddr, name: &str) {
 
 /// Queries a starting node until it has all data. Until then it must respond that it is not ready.
 async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
-    let config = format!("/v1/cs/configs?dataId={name}-{}&group=g", CONFIGS - 1);
+    let config = format!("/v1/cs/configs?dataId={name}-{}&group=g", CONFIG_COUNT - 1);
     let list = format!("/v1/ns/instance/list?serviceName={name}");
     let services = "/v1/ns/service/list?pageNo=1&pageSize=100";
     let knows = async {
@@ -47,9 +47,9 @@ async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
             }
         }
     };
-    within("it catches up", knows).await;
+    with_timeout("it catches up", knows).await;
     // The registry may take a moment longer.
-    until("it is ready", async || readiness(address, "x").await == 200).await;
+    wait_until("it is ready", async || readiness(address, "x").await == 200).await;
 }
 
 /// Returns the readiness status for a client with this user agent.
@@ -60,7 +60,7 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
     );
     socket.write_all(request.as_bytes()).await.expect("it is sent");
     let mut answer = String::new();
-    within("an answer", socket.read_to_string(&mut answer))
+    with_timeout("an answer", socket.read_to_string(&mut answer))
         .await
         .expect("an answer");
     let status = answer.split_whitespace().nth(1).expect("a status");
@@ -70,24 +70,27 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
 /// Kubernetes routes clients only to ready pods, so its probes must not wait for clients to reconnect.
 #[tokio::test(flavor = "multi_thread")]
 async fn readiness_waits_for_registry_after_full_restart() {
-    let mut cluster = Cluster::of(2, Tuning::default()).await;
+    let mut cluster = Cluster::start_with_voters(2, Tuning::default()).await;
     let instance = "/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=80";
-    let registered = call(cluster.http()[0], "POST", instance, "").await;
+    let registered = call(cluster.http_addresses()[0], "POST", instance, "").await;
     assert_eq!(registered, (200, "ok".to_owned()));
     let list = "/v1/ns/instance/list?serviceName=s";
-    until("the other node lists the instance", async || {
-        call(cluster.http()[1], "GET", list, "")
+    wait_until("the other node lists the instance", async || {
+        call(cluster.http_addresses()[1], "GET", list, "")
             .await
             .1
             .contains("10.0.0.1")
     })
     .await;
-    let nodes = [cluster.take(1).halt().await, cluster.take(2).halt().await];
+    let nodes = [
+        cluster.take(1).stop_keeping_data().await,
+        cluster.take(2).stop_keeping_data().await,
+    ];
     for node in &nodes {
         cluster.add(node.try_start().await.expect("it starts again"));
     }
-    let address = cluster.http()[0];
-    until("it is ready", async || {
+    let address = cluster.http_addresses()[0];
+    wait_until("it is ready", async || {
         readiness(address, "kube-probe/1.30").await == 200
     })
     .await;
@@ -99,11 +102,11 @@ async fn readiness_waits_for_registry_after_full_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_member_reports_starting_instead_of_not_found() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    write(cluster.http()[0], "before").await;
-    cluster.settle().await;
-    let behind = cluster.take(3).halt().await;
-    write(cluster.http()[0], "meanwhile").await;
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    write(cluster.http_addresses()[0], "before").await;
+    cluster.wait_until_applied().await;
+    let behind = cluster.take(3).stop_keeping_data().await;
+    write(cluster.http_addresses()[0], "meanwhile").await;
     let back = behind.try_start().await.expect("it starts again");
     assert_never_reports_not_found(back.server().http_address(), "meanwhile").await;
     cluster.add(back);
@@ -112,8 +115,8 @@ async fn restarted_member_reports_starting_instead_of_not_found() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_member_reports_starting_instead_of_not_found() {
-    let mut cluster = Cluster::of(1, Tuning::default()).await;
-    write(cluster.http()[0], "before").await;
+    let mut cluster = Cluster::start_with_voters(1, Tuning::default()).await;
+    write(cluster.http_addresses()[0], "before").await;
     let new = Node::fresh(2).joining(cluster.peer_address());
     let new = new.try_start().await.expect("it joins");
     assert_never_reports_not_found(new.server().http_address(), "before").await;
@@ -123,16 +126,16 @@ async fn new_member_reports_starting_instead_of_not_found() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leaderless_node_serves_local_data_and_never_reports_not_found() {
-    let mut cluster = Cluster::of(3, Tuning::default()).await;
-    write(cluster.http()[0], "before").await;
-    cluster.settle().await;
-    let last = cluster.take(3).halt().await;
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    write(cluster.http_addresses()[0], "before").await;
+    cluster.wait_until_applied().await;
+    let last = cluster.take(3).stop_keeping_data().await;
     cluster.stop().await;
     let alone = last.try_start().await.expect("it starts again");
     let http = alone.server().http_address();
     let known = "/v1/cs/configs?dataId=before-0&group=g";
     // The node waits for a leader before it responds to this request.
-    until("it gives up waiting", async || {
+    wait_until("it gives up waiting", async || {
         call(http, "GET", known, "").await.0 == 200
     })
     .await;

@@ -56,7 +56,7 @@ impl Writers {
     }
 
     /// Waits until each writer has this many additional acknowledged writes.
-    pub(crate) async fn progress(&self, writes: usize) {
+    pub(crate) async fn wait_for_writes(&self, writes: usize) {
         for done in &self.done {
             let mut done = done.clone();
             let target = *done.borrow() + writes;
@@ -69,8 +69,8 @@ impl Writers {
         self.shared.stop.send_replace(true);
         let mut record = WriteHistory::default();
         for task in self.tasks {
-            let (key, said) = task.await.expect("no writer panics");
-            record.0.insert(key, said);
+            let (key, output) = task.await.expect("no writer panics");
+            record.0.insert(key, output);
         }
         record
     }
@@ -84,13 +84,13 @@ impl WriteHistory {
     /// Checks that every node has, for each key, the last acknowledged write, or a later one with an unknown outcome.
     pub(crate) async fn check(&self, nodes: &[SocketAddr]) {
         let mut wrong = Vec::new();
-        for (key, said) in &self.0 {
-            let last = said
+        for (key, output) in &self.0 {
+            let last = output
                 .iter()
-                .rposition(|said| *said == WriteOutcome::Done)
+                .rposition(|output| *output == WriteOutcome::Done)
                 .expect("some were acknowledged");
             for node in nodes {
-                let target = format!("{CONFIGS}?dataId={key}&group=scaling&consistency=linearizable");
+                let target = format!("{CONFIGS_PATH}?dataId={key}&group=scaling&consistency=linearizable");
                 let (status, body) = request(*node, "GET", &target, "")
                     .await
                     .expect("a linearizable read");
@@ -100,10 +100,10 @@ impl WriteHistory {
                     .next()
                     .and_then(|n| n.parse().ok())
                     .expect("a number");
-                if found != last && said[found] != WriteOutcome::Unknown {
+                if found != last && output[found] != WriteOutcome::Unknown {
                     wrong.push(format!(
                         "{key} on {node}: has write {found} ({:?}), acknowledged was {last}",
-                        said[found]
+                        output[found]
                     ));
                 }
             }
@@ -118,16 +118,16 @@ async fn write(
     done: watch::Sender<usize>,
 ) -> (String, Vec<WriteOutcome>) {
     let key = format!("writer-{number}");
-    let mut said = Vec::new();
+    let mut output = Vec::new();
     let mut place = number;
     while !*shared.stop.borrow() {
         let address = {
             let addresses = shared.addresses.lock().expect("nobody panics");
             addresses[place % addresses.len()]
         };
-        let content = format!("{} {}", said.len(), "x".repeat(200));
+        let content = format!("{} {}", output.len(), "x".repeat(200));
         let outcome = publish(address, &key, &content).await;
-        said.push(outcome);
+        output.push(outcome);
         if outcome == WriteOutcome::Done {
             done.send_modify(|done| *done += 1);
         } else {
@@ -136,14 +136,14 @@ async fn write(
             tokio::task::yield_now().await;
         }
     }
-    (key, said)
+    (key, output)
 }
 
-const CONFIGS: &str = "/nacos/v1/cs/configs";
+const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 async fn publish(address: SocketAddr, key: &str, content: &str) -> WriteOutcome {
     let form = format!("dataId={key}&group=scaling&content={}", content.replace(' ', "+"));
-    match request(address, "POST", CONFIGS, &form).await {
+    match request(address, "POST", CONFIGS_PATH, &form).await {
         Ok((200, body)) if body == "true" => WriteOutcome::Done,
         Ok((503, _)) => WriteOutcome::NotDone,
         Ok((504, _)) => WriteOutcome::Unknown,

@@ -6,29 +6,29 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::test_server::{HttpResponse, TestServer};
-use crate::wait::until;
+use crate::wait::wait_until;
 
 pub const PASSWORD: &str = "correct horse";
 
 /// Starts a server that requires authentication for all routes and has an administrator.
 pub async fn server_with_auth() -> TestServer {
-    server_with_auth_in(Arc::new(tempfile::tempdir().expect("a folder"))).await
+    server_with_auth_in_dir(Arc::new(tempfile::tempdir().expect("a folder"))).await
 }
 
-pub async fn server_with_auth_in(folder: Arc<TempDir>) -> TestServer {
+pub async fn server_with_auth_in_dir(dir: Arc<TempDir>) -> TestServer {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
     ];
-    let door = TestServer::open_in(folder, &settings).await;
-    administrator(&door).await;
-    door
+    let server = TestServer::start_in_directory(dir, &settings).await;
+    admin_token(&server).await;
+    server
 }
 
 /// Waits until the administrator from the settings can log in, and returns the token.
-pub async fn administrator(door: &TestServer) -> String {
-    until("the administrator can log in", async || {
-        let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
+pub async fn admin_token(server: &TestServer) -> String {
+    wait_until("the administrator can log in", async || {
+        let answer = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
         let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
         match body["accessToken"].as_str() {
             Some(token) if body["globalAdmin"] == true => Ok(token.to_owned()),
@@ -38,38 +38,47 @@ pub async fn administrator(door: &TestServer) -> String {
     .await
 }
 
-pub fn login(user: &str) -> String {
+pub fn login_form(user: &str) -> String {
     format!("username={user}&password={PASSWORD}")
 }
 
-pub async fn token(door: &TestServer, user: &str) -> String {
-    let answer = door.post("/nacos/v1/auth/login", &login(user)).await;
+pub async fn token(server: &TestServer, user: &str) -> String {
+    let answer = server.post("/nacos/v1/auth/login", &login_form(user)).await;
     let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
     assert_eq!(body["username"], user);
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
-pub async fn post(door: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
-    door.post(path, &format!("{form}&accessToken={token}")).await
+pub async fn post(server: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
+    server.post(path, &format!("{form}&accessToken={token}")).await
 }
 
 /// Creates a user with one role, which has one permission.
-pub async fn user(door: &TestServer, admin: &str, name: &str, resource: &str, action: &str) -> String {
-    let created = post(door, "/nacos/v1/auth/users", &login(name), admin).await;
+pub async fn create_user(
+    server: &TestServer,
+    admin: &str,
+    name: &str,
+    resource: &str,
+    action: &str,
+) -> String {
+    let created = post(server, "/nacos/v1/auth/users", &login_form(name), admin).await;
     assert_eq!(
         created.body,
         r#"{"code":200,"message":null,"data":"create user ok!"}"#
     );
     let role = format!("role=of-{name}&username={name}");
-    assert_eq!(post(door, "/nacos/v1/auth/roles", &role, admin).await.status, 200);
+    assert_eq!(
+        post(server, "/nacos/v1/auth/roles", &role, admin).await.status,
+        200
+    );
     let permission = format!("role=of-{name}&resource={resource}&action={action}");
     assert_eq!(
-        post(door, "/nacos/v1/auth/permissions", &permission, admin)
+        post(server, "/nacos/v1/auth/permissions", &permission, admin)
             .await
             .status,
         200
     );
-    token(door, name).await
+    token(server, name).await
 }
 
 /// Asserts that the table matches the file in `tests/fixtures`. `REWRITE=1` updates the file.

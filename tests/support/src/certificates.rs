@@ -27,8 +27,8 @@ impl CertificateAuthority {
     }
 
     /// Writes the CA certificate to a file.
-    pub fn write(&self, folder: &Path) -> String {
-        let file = folder.join("authority.pem");
+    pub fn write(&self, dir: &Path) -> String {
+        let file = dir.join("authority.pem");
         std::fs::write(&file, self.certificate.pem()).expect("a file");
         file.display().to_string()
     }
@@ -52,20 +52,20 @@ pub struct CertificateFiles {
 }
 
 impl CertificateFiles {
-    pub fn in_directory(folder: &Path, name: &str) -> CertificateFiles {
+    pub fn in_directory(dir: &Path, name: &str) -> CertificateFiles {
         CertificateFiles {
-            certificate: folder.join(format!("{name}.crt")),
-            key: folder.join(format!("{name}.key")),
+            certificate: dir.join(format!("{name}.crt")),
+            key: dir.join(format!("{name}.key")),
         }
     }
 
     /// Generates a new certificate and writes both files.
     pub fn renew(&self, name: &str, order: CertificateSpec<'_>) {
-        self.renew_for(name, &["localhost", "127.0.0.1"], order);
+        self.renew_for_hosts(name, &["localhost", "127.0.0.1"], order);
     }
 
     /// Like [`CertificateFiles::renew`], for these hosts.
-    pub fn renew_for(&self, name: &str, hosts: &[&str], order: CertificateSpec<'_>) {
+    pub fn renew_for_hosts(&self, name: &str, hosts: &[&str], order: CertificateSpec<'_>) {
         let key = KeyPair::generate().expect("a key");
         let certificate = generate_certificate((name, hosts), &key, order);
         std::fs::write(&self.certificate, certificate.pem()).expect("a file");

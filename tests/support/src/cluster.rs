@@ -1,13 +1,13 @@
 //! In-process servers, each with its own data directory and ports, and the `rnacos cluster` command.
 
 use crate::ports;
-use crate::wait::{TEST_TIMEOUT, within};
+use crate::wait::{TEST_TIMEOUT, with_timeout};
 
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use cli::cluster::{self, ClusterAction, ClusterCommand, ClusterOutcome, Failure, View};
+use cli::cluster::{self, ClusterAction, ClusterCommand, ClusterOutcome, ClusterView, Failure};
 use engine::consensus::NodeStatus;
 use engine::settings::Settings;
 use raft::{Index, NodeId};
@@ -60,8 +60,8 @@ impl Node {
         }
     }
 
-    pub fn joining(mut self, door: String) -> Node {
-        self.join = Some(door);
+    pub fn joining(mut self, server: String) -> Node {
+        self.join = Some(server);
         self
     }
 
@@ -76,7 +76,7 @@ impl Node {
         self
     }
 
-    pub fn tuned(mut self, tuning: Tuning) -> Node {
+    pub fn with_tuning(mut self, tuning: Tuning) -> Node {
         self.tuning = tuning;
         self
     }
@@ -85,16 +85,16 @@ impl Node {
         self.port
     }
 
-    pub fn folder(&self) -> &Path {
+    pub fn data_dir(&self) -> &Path {
         self.folder.path()
     }
 
     /// Last index of the log when the node was stopped.
-    pub fn last(&self) -> Index {
+    pub fn last_log_index(&self) -> Index {
         self.last
     }
 
-    pub async fn try_start(&self) -> anyhow::Result<Running> {
+    pub async fn try_start(&self) -> anyhow::Result<RunningNode> {
         let (id, port) = (self.id.to_string(), self.port.to_string());
         let dir = self.folder.path().display().to_string();
         let address = format!("127.0.0.1:{}", self.wrong_port.unwrap_or(self.port));
@@ -116,8 +116,8 @@ impl Node {
             settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));
         }
         let settings = Settings::with(&settings).expect("settings");
-        let server = within("the node starts", Server::start_tuned(settings, self.tuning)).await?;
-        Ok(Running {
+        let server = with_timeout("the node starts", Server::start_tuned(settings, self.tuning)).await?;
+        Ok(RunningNode {
             node: Node {
                 folder: self.folder.clone(),
                 join: self.join.clone(),
@@ -130,12 +130,12 @@ impl Node {
 }
 
 /// A running node.
-pub struct Running {
+pub struct RunningNode {
     node: Node,
     server: Server,
 }
 
-impl Running {
+impl RunningNode {
     pub fn server(&self) -> &Server {
         &self.server
     }
@@ -150,14 +150,14 @@ impl Running {
 
     /// Stops the node and deletes its data directory.
     pub async fn stop(self) {
-        drop(self.halt().await);
+        drop(self.stop_keeping_data().await);
     }
 
     /// Stops the node, so that it can be started again.
-    pub async fn halt(self) -> Node {
+    pub async fn stop_keeping_data(self) -> Node {
         let core = self.server.consensus().clone();
         assert!(
-            within("the node stops", self.server.stop()).await,
+            with_timeout("the node stops", self.server.stop()).await,
             "node {} did not stop in order",
             self.node.id
         );
@@ -183,14 +183,18 @@ impl Running {
 
 /// The running nodes of a cluster.
 pub struct Cluster {
-    nodes: Vec<Running>,
+    nodes: Vec<RunningNode>,
     tuning: Tuning,
 }
 
 impl Cluster {
     /// Starts a cluster of `count` voters with IDs starting at 1.
-    pub async fn of(count: u64, tuning: Tuning) -> Cluster {
-        let founder = Node::fresh(1).tuned(tuning).try_start().await.expect("a founder");
+    pub async fn start_with_voters(count: u64, tuning: Tuning) -> Cluster {
+        let founder = Node::fresh(1)
+            .with_tuning(tuning)
+            .try_start()
+            .await
+            .expect("a founder");
         let mut cluster = Cluster {
             nodes: vec![founder],
             tuning,
@@ -203,15 +207,17 @@ impl Cluster {
     }
 
     pub async fn join(&mut self, id: u64) {
-        let node = Node::fresh(id).tuned(self.tuning).joining(self.peer_address());
+        let node = Node::fresh(id)
+            .with_tuning(self.tuning)
+            .joining(self.peer_address());
         self.add(node.try_start().await.expect("it joins"));
     }
 
-    pub fn add(&mut self, node: Running) {
+    pub fn add(&mut self, node: RunningNode) {
         self.nodes.push(node);
     }
 
-    pub fn take(&mut self, id: u64) -> Running {
+    pub fn take(&mut self, id: u64) -> RunningNode {
         let place = self
             .nodes
             .iter()
@@ -220,7 +226,7 @@ impl Cluster {
         self.nodes.remove(place)
     }
 
-    pub fn node(&self, id: u64) -> &Running {
+    pub fn node(&self, id: u64) -> &RunningNode {
         self.nodes
             .iter()
             .find(|node| node.node.id == id)
@@ -232,7 +238,7 @@ impl Cluster {
         self.nodes[0].peer_address()
     }
 
-    pub fn http(&self) -> Vec<SocketAddr> {
+    pub fn http_addresses(&self) -> Vec<SocketAddr> {
         self.nodes.iter().map(|node| node.server.http_address()).collect()
     }
 
@@ -286,7 +292,7 @@ impl Cluster {
     }
 
     /// Waits until every node has applied all entries that were committed on any node at the time of the call.
-    pub async fn settle(&self) {
+    pub async fn wait_until_applied(&self) {
         let end = self
             .nodes
             .iter()
@@ -303,7 +309,7 @@ impl Cluster {
     }
 
     /// Waits until one node has applied all entries that were committed on any node at the time of the call.
-    pub async fn settle_node(&self, id: u64) {
+    pub async fn wait_until_node_applied(&self, id: u64) {
         let end = self
             .nodes
             .iter()
@@ -316,32 +322,32 @@ impl Cluster {
     }
 
     /// Runs `rnacos cluster …` through the first node.
-    pub async fn ask(&self, action: ClusterAction) -> Result<ClusterOutcome, Failure> {
+    pub async fn run_action(&self, action: ClusterAction) -> Result<ClusterOutcome, Failure> {
         let command = ClusterCommand {
             action,
             at: Some(self.peer_address()),
             json: false,
         };
         let settings = Settings::with(&[]).expect("settings");
-        within("the command ends", cluster::execute(&command, &settings.cluster)).await
+        with_timeout("the command ends", cluster::execute(&command, &settings.cluster)).await
     }
 
-    pub async fn done(&self, action: ClusterAction) -> String {
-        match self.ask(action.clone()).await {
-            Ok(ClusterOutcome::Done(told)) => told,
+    pub async fn run_action_ok(&self, action: ClusterAction) -> String {
+        match self.run_action(action.clone()).await {
+            Ok(ClusterOutcome::Done(reported)) => reported,
             other => panic!("{action:?}: {other:?}"),
         }
     }
 
-    pub async fn refused(&self, action: ClusterAction) -> String {
-        match self.ask(action.clone()).await {
-            Err(Failure::NotDone(told)) => told,
+    pub async fn run_action_expecting_rejection(&self, action: ClusterAction) -> String {
+        match self.run_action(action.clone()).await {
+            Err(Failure::NotDone(reported)) => reported,
             other => panic!("{action:?}: {other:?}"),
         }
     }
 
-    pub async fn view(&self) -> View {
-        match self.ask(ClusterAction::Status).await {
+    pub async fn cluster_status(&self) -> ClusterView {
+        match self.run_action(ClusterAction::Status).await {
             Ok(ClusterOutcome::View(view)) => *view,
             other => panic!("{other:?}"),
         }

@@ -10,8 +10,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-pub const BASE: &str = "dc=example,dc=com";
-pub const ACCOUNT: &str = "cn=rnacos,dc=example,dc=com";
+pub const BASE_DN: &str = "dc=example,dc=com";
+pub const BIND_DN: &str = "cn=rnacos,dc=example,dc=com";
 pub const PASSWORD: &str = "secret of rnacos";
 
 /// Every bind to an entry with this password fails with result code 80, as if the password backend were unavailable.
@@ -65,15 +65,15 @@ pub struct MockDirectory {
 
 impl MockDirectory {
     /// Starts a directory with the server's bind account and these entries.
-    pub async fn with(entries: &[MockEntry]) -> MockDirectory {
-        MockDirectory::at("127.0.0.1:0".parse().expect("an address"), entries).await
+    pub async fn start_with_entries(entries: &[MockEntry]) -> MockDirectory {
+        MockDirectory::start_at_address("127.0.0.1:0".parse().expect("an address"), entries).await
     }
 
-    pub async fn at(address: SocketAddr, entries: &[MockEntry]) -> MockDirectory {
+    pub async fn start_at_address(address: SocketAddr, entries: &[MockEntry]) -> MockDirectory {
         let listener = TcpListener::bind(address).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
         let shared = Arc::new(Shared::default());
-        let account = MockEntry::new(ACCOUNT, PASSWORD, &[]);
+        let account = MockEntry::new(BIND_DN, PASSWORD, &[]);
         shared
             .entries
             .lock()
@@ -103,11 +103,11 @@ impl MockDirectory {
         self.address
     }
 
-    pub fn change(&self, change: impl FnOnce(&mut Vec<MockEntry>)) {
+    pub fn modify_entries(&self, change: impl FnOnce(&mut Vec<MockEntry>)) {
         change(&mut self.shared.entries.lock().unwrap());
     }
 
-    pub fn hang(&self, hangs: bool) {
+    pub fn set_unresponsive(&self, hangs: bool) {
         self.shared.hangs.store(hangs, SeqCst);
     }
 
@@ -156,7 +156,7 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
 fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
     shared.binds.fetch_add(1, SeqCst);
     let fields = split_elements(request);
-    let (dn, password) = (text(fields[1].1), text(fields[2].1));
+    let (dn, password) = (decode_string(fields[1].1), decode_string(fields[2].1));
     let entries = shared.entries.lock().unwrap();
     let is_right = |entry: &MockEntry| entry.dn == dn && entry.password == password;
     let code = if password.is_empty() || entries.iter().any(is_right) {
@@ -169,20 +169,20 @@ fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
     } else {
         49
     };
-    done(0x61, code)
+    encode_result(0x61, code)
 }
 
 fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
     shared.searches.fetch_add(1, SeqCst);
     let fields = split_elements(request);
     let (base, scope, limit) = (
-        text(fields[0].1).to_lowercase(),
+        decode_string(fields[0].1).to_lowercase(),
         fields[1].1[0],
-        number(fields[3].1),
+        decode_number(fields[3].1),
     );
     let wanted: Vec<String> = split_elements(fields[7].1)
         .into_iter()
-        .map(|(_, name)| text(name))
+        .map(|(_, name)| decode_string(name))
         .collect();
     let entries = shared.entries.lock().unwrap();
     let is_there = |entry: &&MockEntry| match scope {
@@ -212,7 +212,7 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
         (false, true) => 32,
         _ => 0,
     };
-    answers.push(done(0x65, code));
+    answers.push(encode_result(0x65, code));
     answers
 }
 
@@ -247,7 +247,7 @@ fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -
             .any(|inner| matches(inner, entry, all)),
         0xa3 => {
             let fields = split_elements(content);
-            is_value(&text(fields[0].1), &text(fields[1].1))
+            is_value(&decode_string(fields[0].1), &decode_string(fields[1].1))
         }
         // Presence filter: any value matches.
         0x87 => true,
@@ -255,7 +255,7 @@ fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -
         0xa9 => {
             let fields = split_elements(content);
             let field = |wanted: u8| {
-                text(
+                decode_string(
                     fields
                         .iter()
                         .find(|(kind, _)| *kind == wanted)
@@ -280,18 +280,18 @@ fn has_member(group: &MockEntry, member: &str, all: &[MockEntry], steps: u8) -> 
     })
 }
 
-fn done(kind: u8, code: u8) -> Vec<u8> {
+fn encode_result(kind: u8, code: u8) -> Vec<u8> {
     tlv(
         kind,
         &[tlv(0x0a, &[code]), tlv(0x04, b""), tlv(0x04, b"")].concat(),
     )
 }
 
-fn text(bytes: &[u8]) -> String {
+fn decode_string(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("text")
 }
 
-fn number(bytes: &[u8]) -> usize {
+fn decode_number(bytes: &[u8]) -> usize {
     bytes
         .iter()
         .fold(0, |number, byte| number << 8 | usize::from(*byte))
@@ -309,7 +309,7 @@ fn split_element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (begin, length) = match first {
         0x80.. => {
             let end = 2 + usize::from(first & 0x7f);
-            (end, number(bytes.get(2..end)?))
+            (end, decode_number(bytes.get(2..end)?))
         }
         length => (2, usize::from(length)),
     };

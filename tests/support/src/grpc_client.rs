@@ -4,7 +4,7 @@
 
 use std::future::poll_fn;
 
-use crate::wait::{until, within};
+use crate::wait::{wait_until, with_timeout};
 use bytes::Bytes;
 use h2::client::SendRequest;
 use h2::{RecvStream, SendStream};
@@ -27,7 +27,7 @@ pub struct Client {
 
 /// Outcome of a unary call.
 #[derive(Debug)]
-pub enum Outcome {
+pub enum CallOutcome {
     /// A response with the gRPC status OK.
     Answer(Payload),
     /// Another gRPC status with its message.
@@ -36,17 +36,17 @@ pub enum Outcome {
     Broken(h2::Error),
 }
 
-impl Outcome {
-    pub fn answer(self) -> Payload {
+impl CallOutcome {
+    pub fn expect_response(self) -> Payload {
         match self {
-            Outcome::Answer(payload) => payload,
+            CallOutcome::Answer(payload) => payload,
             other => panic!("no answer: {other:?}"),
         }
     }
 
     /// `resultCode` and `errorCode` of the response.
     pub fn codes(self) -> (i32, i32) {
-        let payload = self.answer();
+        let payload = self.expect_response();
         let json = json(&payload);
         let code = |name: &str| json[name].as_i64().and_then(|code| i32::try_from(code).ok());
         (
@@ -57,7 +57,7 @@ impl Outcome {
 
     pub fn status(self) -> String {
         match self {
-            Outcome::Status(status, _) => status,
+            CallOutcome::Status(status, _) => status,
             other => panic!("not a status: {other:?}"),
         }
     }
@@ -69,11 +69,11 @@ pub fn json(payload: &Payload) -> serde_json::Value {
 }
 
 impl Client {
-    pub async fn over(bytes: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Client {
-        Client::with(h2::client::Builder::new(), bytes).await
+    pub async fn from_stream(bytes: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Client {
+        Client::from_builder(h2::client::Builder::new(), bytes).await
     }
 
-    pub async fn with(
+    pub async fn from_builder(
         builder: h2::client::Builder,
         bytes: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     ) -> Client {
@@ -83,20 +83,20 @@ impl Client {
     }
 
     pub async fn connect(address: std::net::SocketAddr) -> Client {
-        Client::over(TcpStream::connect(address).await.expect("a connection")).await
+        Client::from_stream(TcpStream::connect(address).await.expect("a connection")).await
     }
 
     /// Opens a connection and registers it like an SDK: server check, stream, setup.
-    pub async fn registered(self) -> (Client, Stream, String) {
+    pub async fn register_connection(self) -> (Client, Stream, String) {
         let mut client = self;
-        let id = client.check().await;
+        let id = client.server_check().await;
         let mut stream = client.stream().await;
-        stream.send(&setup()).await;
-        assert_eq!(client.health().await.codes(), (200, 0));
+        stream.send(&setup_request()).await;
+        assert_eq!(client.health_check().await.codes(), (200, 0));
         (client, stream, id)
     }
 
-    /// Like [`Client::registered`], with the given setup request and address. Retries while the node is still starting,
+    /// Like [`Client::register_connection`], with the given setup request and address. Retries while the node is still starting,
     /// as SDKs do.
     pub async fn connect_with_setup(
         address: std::net::SocketAddr,
@@ -104,20 +104,20 @@ impl Client {
         ip: &str,
     ) -> (Client, Stream) {
         let mut client = Client::connect(address).await;
-        until("the node accepts clients", async || {
+        wait_until("the node accepts clients", async || {
             client.call(&ServerCheckRequest::default()).await.codes().0 != 300
         })
         .await;
         let mut stream = client.stream().await;
         let setup = nacos::request_frame(setup, &[], ip);
-        stream.raw(setup).await.expect("the stream takes it");
-        assert_eq!(client.health().await.codes(), (200, 0));
+        stream.send_raw(setup).await.expect("the stream takes it");
+        assert_eq!(client.health_check().await.codes(), (200, 0));
         (client, stream)
     }
 
     /// Sends a `ServerCheckRequest` and returns the connection ID.
-    pub async fn check(&mut self) -> String {
-        let answer = self.call(&ServerCheckRequest::default()).await.answer();
+    pub async fn server_check(&mut self) -> String {
+        let answer = self.call(&ServerCheckRequest::default()).await.expect_response();
         assert_eq!(
             answer.type_name(),
             ServerCheckResponse::TYPE,
@@ -129,28 +129,33 @@ impl Client {
         check.connection_id.into_owned()
     }
 
-    pub async fn health(&mut self) -> Outcome {
+    pub async fn health_check(&mut self) -> CallOutcome {
         self.call(&HealthCheckRequest::default()).await
     }
 
-    pub async fn call<M: Message>(&mut self, message: &M) -> Outcome {
-        self.raw(nacos::request_frame(message, &[], "10.1.2.3")).await
+    pub async fn call<M: Message>(&mut self, message: &M) -> CallOutcome {
+        self.send_raw(nacos::request_frame(message, &[], "10.1.2.3"))
+            .await
     }
 
     /// Sends a payload with an arbitrary type and body.
-    pub async fn call_as(&mut self, type_name: &str, body: &[u8]) -> Outcome {
-        self.raw(frame_of(type_name, body)).await
+    pub async fn call_with_type(&mut self, type_name: &str, body: &[u8]) -> CallOutcome {
+        self.send_raw(encode_payload_frame(type_name, body)).await
     }
 
     /// Sends arbitrary bytes as the body of a unary call.
-    pub async fn raw(&mut self, frame: Bytes) -> Outcome {
-        self.raw_with(&[], frame).await
+    pub async fn send_raw(&mut self, frame: Bytes) -> CallOutcome {
+        self.send_raw_with_headers(&[], frame).await
     }
 
-    pub async fn raw_with(&mut self, headers: &[(&'static str, &str)], frame: Bytes) -> Outcome {
-        match within("an answer", self.exchange(headers, frame)).await {
+    pub async fn send_raw_with_headers(
+        &mut self,
+        headers: &[(&'static str, &str)],
+        frame: Bytes,
+    ) -> CallOutcome {
+        match with_timeout("an answer", self.exchange(headers, frame)).await {
             Ok(outcome) => outcome,
-            Err(error) => Outcome::Broken(error),
+            Err(error) => CallOutcome::Broken(error),
         }
     }
 
@@ -158,15 +163,15 @@ impl Client {
         &mut self,
         headers: &[(&'static str, &str)],
         frame: Bytes,
-    ) -> Result<Outcome, h2::Error> {
-        let (response, body) = self.begin("/Request/request", headers).await?;
+    ) -> Result<CallOutcome, h2::Error> {
+        let (response, body) = self.send_headers("/Request/request", headers).await?;
         send_all(body, frame, true).await?;
         let (head, mut body) = response.await?.into_parts();
         if let Some(status) = head.headers.get("grpc-status") {
             let message = head.headers.get("grpc-message");
-            return Ok(Outcome::Status(
-                text(status),
-                message.map(text).unwrap_or_default(),
+            return Ok(CallOutcome::Status(
+                header_to_string(status),
+                message.map(header_to_string).unwrap_or_default(),
             ));
         }
         let mut decoder = FrameDecoder::default();
@@ -178,13 +183,13 @@ impl Client {
         let trailers = body.trailers().await?.expect("trailers");
         assert_eq!(trailers["grpc-status"], "0");
         let frame = decoder.next_frame().expect("a frame").expect("an answer");
-        Ok(Outcome::Answer(
+        Ok(CallOutcome::Answer(
             Payload::decode(frame.message).expect("a payload"),
         ))
     }
 
     /// Sends the headers of a request.
-    pub async fn begin(
+    pub async fn send_headers(
         &mut self,
         path: &str,
         headers: &[(&'static str, &str)],
@@ -200,15 +205,17 @@ impl Client {
 
     /// Opens the bidirectional stream.
     pub async fn stream(&mut self) -> Stream {
-        within("a stream", self.try_stream()).await.expect("a stream")
+        with_timeout("a stream", self.try_stream())
+            .await
+            .expect("a stream")
     }
 
     pub async fn try_stream(&mut self) -> Result<Stream, String> {
-        let begun = self.begin("/BiRequestStream/requestBiStream", &[]).await;
-        let (response, out) = begun.map_err(|error| error.to_string())?;
+        let started = self.send_headers("/BiRequestStream/requestBiStream", &[]).await;
+        let (response, out) = started.map_err(|error| error.to_string())?;
         let (head, body) = response.await.map_err(|error| error.to_string())?.into_parts();
         match head.headers.get("grpc-status") {
-            Some(status) => Err(text(status)),
+            Some(status) => Err(header_to_string(status)),
             None => Ok(Stream {
                 out,
                 body,
@@ -218,9 +225,9 @@ impl Client {
     }
 
     /// Waits until the server has closed the connection.
-    pub async fn closed(self) {
+    pub async fn wait_until_closed(self) {
         let Client { send, driver } = self;
-        let ended = within("the connection ends", driver).await;
+        let ended = with_timeout("the connection ends", driver).await;
         drop(send);
         drop(ended);
     }
@@ -236,19 +243,19 @@ pub struct Stream {
 impl Stream {
     pub async fn send<M: Message>(&mut self, message: &M) {
         let frame = nacos::request_frame(message, &[], "10.1.2.3");
-        self.raw(frame).await.expect("the stream takes it");
+        self.send_raw(frame).await.expect("the stream takes it");
     }
 
-    pub async fn send_as(&mut self, type_name: &str, body: &[u8]) {
-        self.raw(frame_of(type_name, body))
+    pub async fn send_with_type(&mut self, type_name: &str, body: &[u8]) {
+        self.send_raw(encode_payload_frame(type_name, body))
             .await
             .expect("the stream takes it");
     }
 
-    pub async fn raw(&mut self, mut frame: Bytes) -> Result<(), h2::Error> {
+    pub async fn send_raw(&mut self, mut frame: Bytes) -> Result<(), h2::Error> {
         while !frame.is_empty() {
             self.out.reserve_capacity(frame.len());
-            let room = within("room in the stream", poll_fn(|cx| self.out.poll_capacity(cx))).await;
+            let room = with_timeout("room in the stream", poll_fn(|cx| self.out.poll_capacity(cx))).await;
             let room = room.transpose()?.unwrap_or(0).min(frame.len());
             self.out.send_data(frame.split_to(room), false)?;
         }
@@ -257,7 +264,7 @@ impl Stream {
 
     /// Waits for the next push. Returns `None` if the server has ended the stream in the way that SDKs expect.
     pub async fn next(&mut self) -> Option<Payload> {
-        within("a push", self.try_next())
+        with_timeout("a push", self.try_next())
             .await
             .expect("the stream stands or was ended")
     }
@@ -287,12 +294,12 @@ impl Stream {
             .to_owned();
         let body =
             format!(r#"{{"requestId":"{id}","resultCode":{result_code},"errorCode":0,"success":false}}"#);
-        self.send_as(type_name, body.as_bytes()).await;
+        self.send_with_type(type_name, body.as_bytes()).await;
     }
 }
 
 /// A setup without abilities, as sent by clients before 2.3.
-pub fn setup() -> ConnectionSetupRequest<'static> {
+pub fn setup_request() -> ConnectionSetupRequest<'static> {
     ConnectionSetupRequest {
         client_version: "Nacos-Java-Client:v2.1.0".into(),
         labels: [("source", "sdk"), ("module", "config"), ("AppName", "shop")]
@@ -304,7 +311,7 @@ pub fn setup() -> ConnectionSetupRequest<'static> {
 }
 
 /// Encodes a payload with an arbitrary type and body as a frame.
-pub fn frame_of(type_name: &str, body: &[u8]) -> Bytes {
+pub fn encode_payload_frame(type_name: &str, body: &[u8]) -> Bytes {
     fn field(tag: u8, bytes: &[u8]) -> Vec<u8> {
         let mut out = vec![tag];
         let mut rest = bytes.len();
@@ -318,11 +325,11 @@ pub fn frame_of(type_name: &str, body: &[u8]) -> Bytes {
     }
     let metadata = field(0x12, &field(0x1a, type_name.as_bytes()));
     let body = field(0x1a, &field(0x12, body));
-    framed(&[metadata, body].concat(), false)
+    encode_grpc_frame(&[metadata, body].concat(), false)
 }
 
 /// Encodes arbitrary bytes as one gRPC message.
-pub fn framed(message: &[u8], compressed: bool) -> Bytes {
+pub fn encode_grpc_frame(message: &[u8], compressed: bool) -> Bytes {
     let mut frame = Vec::with_capacity(PREFIX_BYTES + message.len());
     frame.push(u8::from(compressed));
     frame.extend_from_slice(&u32::try_from(message.len()).expect("short").to_be_bytes());
@@ -342,6 +349,6 @@ async fn send_all(mut stream: SendStream<Bytes>, mut bytes: Bytes, end: bool) ->
     Ok(())
 }
 
-fn text(value: &http::HeaderValue) -> String {
+fn header_to_string(value: &http::HeaderValue) -> String {
     value.to_str().unwrap_or_default().to_owned()
 }

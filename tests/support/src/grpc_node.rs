@@ -8,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::grpc_client::{self as client, Stream};
-use crate::wait::within;
+use crate::wait::with_timeout;
 
 /// A server with its own data directory.
 pub struct Node {
@@ -18,34 +18,34 @@ pub struct Node {
 
 impl Node {
     pub async fn start() -> Node {
-        let folder = tempfile::tempdir().expect("a folder");
-        let dir = folder.path().display().to_string();
+        let directory = tempfile::tempdir().expect("a folder");
+        let dir = directory.path().display().to_string();
         let settings = Settings::with(&[
             ("RNACOS_DATA_DIR", dir.as_str()),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
         ]);
-        let server = within("the server starts", Server::start(settings.expect("settings"))).await;
+        let server = with_timeout("the server starts", Server::start(settings.expect("settings"))).await;
         Node {
             server: server.expect("a server"),
-            _folder: folder,
+            _folder: directory,
         }
     }
 
     pub async fn client(&self) -> Client {
-        self.client_at("10.1.2.3").await
+        self.client_with_ip("10.1.2.3").await
     }
 
     /// Connects a client that reports this address as its own.
-    pub async fn client_at(&self, ip: &str) -> Client {
-        self.client_of("Nacos-Go-Client:v2.3.5", ip).await
+    pub async fn client_with_ip(&self, ip: &str) -> Client {
+        self.client_with_version("Nacos-Go-Client:v2.3.5", ip).await
     }
 
     /// Connects a client like an SDK.
-    pub async fn client_of(&self, version: &'static str, ip: &str) -> Client {
+    pub async fn client_with_version(&self, version: &'static str, ip: &str) -> Client {
         let setup = ConnectionSetupRequest {
             client_version: version.into(),
-            ..client::setup()
+            ..client::setup_request()
         };
         let address = self.server.grpc_address();
         let (client, stream) = client::Client::connect_with_setup(address, &setup, ip).await;
@@ -54,7 +54,7 @@ impl Node {
 
     pub async fn stop(self) {
         assert!(
-            within("the server stops", self.server.stop()).await,
+            with_timeout("the server stops", self.server.stop()).await,
             "everything ends in time"
         );
     }
@@ -68,10 +68,10 @@ pub struct Client {
 
 impl Client {
     /// Connects to a server at this address.
-    pub async fn at(address: std::net::SocketAddr) -> Client {
+    pub async fn connect_to_address(address: std::net::SocketAddr) -> Client {
         let setup = ConnectionSetupRequest {
             client_version: "Nacos-Go-Client:v2.3.5".into(),
-            ..client::setup()
+            ..client::setup_request()
         };
         let (client, stream) = client::Client::connect_with_setup(address, &setup, "10.1.2.3").await;
         Client { client, stream }
@@ -86,7 +86,7 @@ pub struct GrpcResponse {
 }
 
 impl GrpcResponse {
-    fn of(payload: &Payload) -> GrpcResponse {
+    fn from_payload(payload: &Payload) -> GrpcResponse {
         GrpcResponse {
             type_name: payload.type_name().to_owned(),
             body: client::json(payload),
@@ -95,22 +95,32 @@ impl GrpcResponse {
 }
 
 impl Client {
-    pub async fn ask<M: Message>(&mut self, message: &M) -> GrpcResponse {
-        self.ask_with(message, &[]).await
+    pub async fn send_request<M: Message>(&mut self, message: &M) -> GrpcResponse {
+        self.send_request_with_headers(message, &[]).await
     }
 
-    pub async fn ask_with<M: Message>(&mut self, message: &M, headers: &[(&str, &str)]) -> GrpcResponse {
+    pub async fn send_request_with_headers<M: Message>(
+        &mut self,
+        message: &M,
+        headers: &[(&str, &str)],
+    ) -> GrpcResponse {
         let frame = nacos::request_frame(message, headers, "10.1.2.3");
-        GrpcResponse::of(&self.client.raw(frame).await.answer())
+        GrpcResponse::from_payload(&self.client.send_raw(frame).await.expect_response())
     }
 
     /// Sends a request with an arbitrary body.
-    pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> GrpcResponse {
-        GrpcResponse::of(&self.client.call_as(type_name, body).await.answer())
+    pub async fn send_raw_request(&mut self, type_name: &str, body: &[u8]) -> GrpcResponse {
+        GrpcResponse::from_payload(
+            &self
+                .client
+                .call_with_type(type_name, body)
+                .await
+                .expect_response(),
+        )
     }
 
     /// Waits for the next push.
-    pub async fn pushed(&mut self) -> Payload {
+    pub async fn expect_push(&mut self) -> Payload {
         self.next_push().await.expect("the stream stands")
     }
 
@@ -126,7 +136,7 @@ impl Client {
                 self.acknowledge(&push, "ClientDetectionResponse").await;
             }
         };
-        within("a push", next).await
+        with_timeout("a push", next).await
     }
 
     pub async fn acknowledge(&mut self, push: &Payload, type_name: &str) {

@@ -1,7 +1,7 @@
 //! Data directories of released versions, a server process that is started with an env file, and HTTP requests to it.
 
 use crate::ports;
-use crate::wait::{TEST_TIMEOUT, until_blocking};
+use crate::wait::{TEST_TIMEOUT, wait_until_blocking};
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -14,20 +14,20 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 /// Directory with an archive for each released version.
-pub const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
+pub const RELEASED_FIXTURES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
 
 /// Unpacks the data directories of a released version: `one` and `three`.
 pub fn unpack(release: &str) -> TempDir {
-    let folder = TempDir::new().expect("a folder");
-    let packed = Path::new(FIXTURES).join(format!("{release}.tar.gz"));
+    let dir = TempDir::new().expect("a folder");
+    let packed = Path::new(RELEASED_FIXTURES_DIR).join(format!("{release}.tar.gz"));
     let mut tar = Command::new("tar");
-    let unpacked = tar.arg("-xzf").arg(packed).current_dir(folder.path()).status();
+    let unpacked = tar.arg("-xzf").arg(packed).current_dir(dir.path()).status();
     assert!(unpacked.expect("tar runs").success());
-    folder
+    dir
 }
 
 /// Path of the `rnacos` binary that was built with the running test.
-pub fn program() -> PathBuf {
+pub fn binary_path() -> PathBuf {
     // Only Cargo sets the variable. A test binary that is run manually is in `deps`, which is next to `rnacos`.
     let beside = || {
         std::env::current_exe()
@@ -37,16 +37,16 @@ pub fn program() -> PathBuf {
     std::env::var_os("CARGO_BIN_EXE_rnacos").map_or_else(beside, PathBuf::from)
 }
 
-/// Runs a command without input, and returns its output. See [`output_of`] for the timeout.
+/// Runs a command without input, and returns its output. See [`wait_for_output`] for the timeout.
 #[track_caller]
 pub fn output(command: &mut Command) -> Output {
     let command = command.stdin(Stdio::null()).stdout(Stdio::piped());
-    output_of(command.stderr(Stdio::piped()).spawn().expect("it starts"))
+    wait_for_output(command.stderr(Stdio::piped()).spawn().expect("it starts"))
 }
 
 /// Waits until a process exits. If that takes longer than [`TEST_TIMEOUT`], it is killed and the test fails.
 #[track_caller]
-pub fn output_of(process: Child) -> Output {
+pub fn wait_for_output(process: Child) -> Output {
     let id = Pid::from_child(&process);
     let (ended, end) = mpsc::channel();
     std::thread::spawn(move || ended.send(process.wait_with_output()));
@@ -62,7 +62,7 @@ pub struct Node {
     process: Child,
 }
 
-pub struct Answer {
+pub struct ProcessResponse {
     pub status: u16,
     pub body: String,
     pub content_md5: Option<String>,
@@ -70,7 +70,7 @@ pub struct Answer {
     head: String,
 }
 
-impl Answer {
+impl ProcessResponse {
     /// Returns the value of a header. `name` must be lowercase.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.head.lines().find_map(|line| {
@@ -82,10 +82,10 @@ impl Answer {
 
 impl Node {
     /// Starts `rnacos -e ENV_FILE` in this directory.
-    pub fn start(folder: &Path, env_file: &str, http: u16) -> Node {
-        let mut command = Command::new(program());
+    pub fn start(dir: &Path, env_file: &str, http: u16) -> Node {
+        let mut command = Command::new(binary_path());
         // Settings of this machine must not influence the server, and its log must not go to the terminal.
-        let command = command.env_clear().args(["-e", env_file]).current_dir(folder);
+        let command = command.env_clear().args(["-e", env_file]).current_dir(dir);
         let process = command.stderr(Stdio::null()).spawn().expect("it starts");
         Node {
             http: SocketAddr::from((Ipv4Addr::LOCALHOST, http)),
@@ -104,38 +104,38 @@ impl Node {
     }
 
     /// Starts a server with an empty data directory on a free port.
-    pub fn fresh(folder: &Path) -> Node {
+    pub fn start_fresh(dir: &Path) -> Node {
         let http = ports::free();
         let settings = format!(
             "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n"
         );
-        std::fs::write(folder.join("env"), settings).expect("a file");
-        Node::start(folder, "env", http)
+        std::fs::write(dir.join("env"), settings).expect("a file");
+        Node::start(dir, "env", http)
     }
 
-    pub fn http(&self) -> SocketAddr {
+    pub fn http_address(&self) -> SocketAddr {
         self.http
     }
 
     /// Waits until the server reports that it has caught up with a leader.
     pub fn wait_until_ready(&self) {
-        until_blocking(&format!("{} is ready", self.http), || {
-            let answer = self.try_ask("", "GET", "/nacos/v2/console/health/readiness");
+        wait_until_blocking(&format!("{} is ready", self.http), || {
+            let answer = self.try_send_request("", "GET", "/nacos/v2/console/health/readiness");
             answer.is_some_and(|answer| answer.status == 200)
         });
     }
 
-    pub fn ask(&self, method: &str, target: &str) -> Answer {
-        self.ask_as("", method, target)
+    pub fn send_request(&self, method: &str, target: &str) -> ProcessResponse {
+        self.send_request_with_token("", method, target)
     }
 
-    /// Like [`Node::ask`], with a user token or an API token. An empty token is not sent.
-    pub fn ask_as(&self, token: &str, method: &str, target: &str) -> Answer {
-        self.try_ask(token, method, target)
+    /// Like [`Node::send_request`], with a user token or an API token. An empty token is not sent.
+    pub fn send_request_with_token(&self, token: &str, method: &str, target: &str) -> ProcessResponse {
+        self.try_send_request(token, method, target)
             .unwrap_or_else(|| panic!("{method} {target}: no answer"))
     }
 
-    pub fn try_ask(&self, token: &str, method: &str, target: &str) -> Option<Answer> {
+    pub fn try_send_request(&self, token: &str, method: &str, target: &str) -> Option<ProcessResponse> {
         let mut socket = TcpStream::connect(self.http).ok()?;
         socket.set_read_timeout(Some(TEST_TIMEOUT)).ok()?;
         let login = match token {
@@ -152,7 +152,7 @@ impl Node {
         // Some bodies are archives.
         let answer = String::from_utf8_lossy(&answer);
         let (head, body) = answer.split_once("\r\n\r\n")?;
-        let mut answer = Answer {
+        let mut answer = ProcessResponse {
             status: head.split(' ').nth(1)?.parse().ok()?,
             body: body.to_owned(),
             content_md5: None,
@@ -170,7 +170,7 @@ impl Node {
     /// Sends SIGTERM. The server must exit successfully.
     pub fn stop(mut self) {
         kill_process(Pid::from_child(&self.process), Signal::TERM).expect("it runs");
-        let status = until_blocking("the server ends", || self.process.try_wait().expect("a status"));
+        let status = wait_until_blocking("the server ends", || self.process.try_wait().expect("a status"));
         assert!(status.success(), "{status}");
     }
 }
@@ -186,7 +186,7 @@ impl Drop for Node {
 /// Waits until a port is free. The ports are fixed by the stored data directories, and another run of this test may
 /// still be using them.
 pub fn wait_for_port(port: u16) {
-    until_blocking(&format!("port {port} is free"), || {
+    wait_until_blocking(&format!("port {port} is free"), || {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port))
     });
 }

@@ -15,11 +15,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-pub const CLIENT: &str = "rnacos";
-pub const SECRET: &str = "secret of rnacos";
+pub const CLIENT_ID: &str = "rnacos";
+pub const CLIENT_SECRET: &str = "secret of rnacos";
 
 /// The redirect URL after a login.
-pub const CALLBACK: &str = "http://nacos.example.com/v3/auth/oidc/callback";
+pub const CALLBACK_URL: &str = "http://nacos.example.com/v3/auth/oidc/callback";
 
 /// How the provider handles requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -138,7 +138,7 @@ impl MockProvider {
         let (page, query) = url.split_once('?').expect("parameters");
         assert_eq!(page, format!("{}/authorize", self.issuer()));
         let given: HashMap<String, String> = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
-        assert_eq!(given["client_id"], CLIENT);
+        assert_eq!(given["client_id"], CLIENT_ID);
         assert_eq!(
             (&*given["response_type"], &*given["code_challenge_method"]),
             ("code", "S256")
@@ -170,7 +170,7 @@ impl Shared {
     fn with_required_claims(&self, more: Value) -> Value {
         let now_s = now_s();
         let mut claims =
-            json!({"iss": self.issuer, "sub": "id-1", "aud": CLIENT, "iat": now_s, "exp": now_s + 300});
+            json!({"iss": self.issuer, "sub": "id-1", "aud": CLIENT_ID, "iat": now_s, "exp": now_s + 300});
         let Value::Object(more) = more else {
             panic!("claims are an object")
         };
@@ -186,7 +186,7 @@ impl Shared {
         })
     }
 
-    fn answer(&self, path: &str, head: &str, body: &str) -> (u16, Value) {
+    fn handle_request(&self, path: &str, head: &str, body: &str) -> (u16, Value) {
         if let Some(answer) = self.replaced.lock().unwrap().get(path) {
             return answer.clone();
         }
@@ -212,14 +212,14 @@ impl Shared {
                     json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": id, "x": x}]}),
                 )
             }
-            "/token" => self.exchange(head, body),
+            "/token" => self.exchange_code(head, body),
             "/userinfo" if head.contains("Bearer access") => (200, self.info.lock().unwrap().clone()),
             _ => (404, json!({})),
         }
     }
 
-    fn exchange(&self, head: &str, body: &str) -> (u16, Value) {
-        let login = BASE64_STANDARD.encode(format!("{CLIENT}:{}", SECRET.replace(' ', "+")));
+    fn exchange_code(&self, head: &str, body: &str) -> (u16, Value) {
+        let login = BASE64_STANDARD.encode(format!("{CLIENT_ID}:{}", CLIENT_SECRET.replace(' ', "+")));
         if !head.contains(&format!("Basic {login}")) {
             return (401, json!({"error": "invalid_client"}));
         }
@@ -284,7 +284,7 @@ async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
     let path = head.split(' ').nth(1).unwrap_or_default();
     let (status, answer) = match mood {
         ProviderBehavior::Well => {
-            let (status, answer) = shared.answer(path, &head, &body);
+            let (status, answer) = shared.handle_request(path, &head, &body);
             (status, answer.to_string())
         }
         ProviderBehavior::Hangs => std::future::pending().await,

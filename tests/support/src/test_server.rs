@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::wait::{until, within};
+use crate::wait::{wait_until, with_timeout};
 use domain::state::FEATURE_LEVEL_MAX;
 use engine::settings::Settings;
 use rnacos::server::Server;
@@ -38,24 +38,25 @@ impl TestServer {
     /// Starts a server, and waits until it serves all requests. A new node serves registry queries only after it has
     /// queried the other nodes.
     pub async fn open(settings: &[(&str, &str)]) -> TestServer {
-        let door = TestServer::start(settings).await;
-        door.until_ready().await;
+        let server = TestServer::start(settings).await;
+        server.wait_until_ready().await;
         let limit = settings
             .iter()
             .find(|(name, _)| *name == "RNACOS_FEATURE_LEVEL_MAX");
         let newest = FEATURE_LEVEL_MAX.to_string();
-        door.until_at_level(limit.map_or(&newest, |(_, level)| level))
+        server
+            .wait_for_feature_level(limit.map_or(&newest, |(_, level)| level))
             .await;
-        door
+        server
     }
 
     /// Starts a server, and returns as soon as it listens.
     pub async fn start(settings: &[(&str, &str)]) -> TestServer {
-        TestServer::open_in(Arc::new(tempfile::tempdir().expect("a folder")), settings).await
+        TestServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a folder")), settings).await
     }
 
-    async fn until_ready(&self) {
-        until("the server is ready", async || {
+    async fn wait_until_ready(&self) {
+        wait_until("the server is ready", async || {
             let answer = self.get("/nacos/v2/console/health/readiness").await;
             (answer.status == 200).then_some(()).ok_or(answer)
         })
@@ -64,9 +65,9 @@ impl TestServer {
 
     /// Waits for a feature level, which a new server reaches a few milliseconds after it is ready. If metrics require
     /// authentication, this does not wait, and the test must wait for the features that it needs.
-    pub async fn until_at_level(&self, level: &str) {
+    pub async fn wait_for_feature_level(&self, level: &str) {
         let line = format!("rnacos_feature_level {level}\n");
-        until(&line, async || {
+        wait_until(&line, async || {
             let metrics = self.get("/metrics").await;
             metrics.status != 200 || metrics.body.contains(&line)
         })
@@ -74,15 +75,15 @@ impl TestServer {
     }
 
     /// Starts a server with a data directory that outlives it.
-    pub async fn open_in(folder: Arc<TempDir>, settings: &[(&str, &str)]) -> TestServer {
-        let dir = folder.path().display().to_string();
+    pub async fn start_in_directory(directory: Arc<TempDir>, settings: &[(&str, &str)]) -> TestServer {
+        let dir = directory.path().display().to_string();
         let base = [
             ("RNACOS_DATA_DIR", dir.as_str()),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
         ];
         let all: Vec<_> = base.iter().chain(settings).copied().collect();
-        let server = within(
+        let server = with_timeout(
             "the server starts",
             Server::start(Settings::with(&all).expect("settings")),
         )
@@ -90,16 +91,13 @@ impl TestServer {
         .expect("a server");
         TestServer {
             server,
-            _folder: folder,
+            _folder: directory,
         }
     }
 
     /// Wraps a server that the test has started itself.
-    pub fn of(server: Server, folder: Arc<TempDir>) -> TestServer {
-        TestServer {
-            server,
-            _folder: folder,
-        }
+    pub fn from_server(server: Server, dir: Arc<TempDir>) -> TestServer {
+        TestServer { server, _folder: dir }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -111,26 +109,26 @@ impl TestServer {
     }
 
     /// Index of the last applied entry of the log.
-    pub fn applied(&self) -> u64 {
+    pub fn applied_index(&self) -> u64 {
         self.server.consensus().applied().0
     }
 
     /// Sends bytes on a new connection, and reads the first response.
-    pub async fn raw(&self, request: impl AsRef<[u8]>) -> HttpResponse {
+    pub async fn send_raw(&self, request: impl AsRef<[u8]>) -> HttpResponse {
         let mut socket = TcpStream::connect(self.address()).await.expect("a connection");
         // The server may respond and close the connection before it has received the entire request.
-        drop(within("the request is read", socket.write_all(request.as_ref())).await);
+        drop(with_timeout("the request is read", socket.write_all(request.as_ref())).await);
         read_response(&mut socket).await
     }
 
     pub async fn get(&self, target: &str) -> HttpResponse {
-        self.raw(format!("GET {target} HTTP/1.1\r\nhost: x\r\n\r\n"))
+        self.send_raw(format!("GET {target} HTTP/1.1\r\nhost: x\r\n\r\n"))
             .await
     }
 
     pub async fn post(&self, target: &str, form: &str) -> HttpResponse {
         let length = form.len();
-        self.raw(format!(
+        self.send_raw(format!(
             "POST {target} HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-www-form-urlencoded\r\n\
              content-length: {length}\r\n\r\n{form}"
         ))
@@ -139,7 +137,7 @@ impl TestServer {
 
     pub async fn close(self) {
         assert!(
-            within("the server stops", self.server.stop()).await,
+            with_timeout("the server stops", self.server.stop()).await,
             "the server stops in order"
         );
     }
@@ -151,7 +149,7 @@ pub async fn read_response(socket: &mut TcpStream) -> HttpResponse {
         if let Some(answer) = parse(&bytes) {
             return answer;
         }
-        let read = within("an answer", socket.read_buf(&mut bytes))
+        let read = with_timeout("an answer", socket.read_buf(&mut bytes))
             .await
             .unwrap_or(0);
         assert!(
@@ -173,7 +171,7 @@ fn parse(bytes: &[u8]) -> Option<HttpResponse> {
     };
     let rest = bytes.get(at + 4..)?;
     let body = match answer.header("transfer-encoding") {
-        Some("chunked") => chunked(rest)?,
+        Some("chunked") => decode_chunked_body(rest)?,
         _ => {
             let length = answer.header("content-length");
             let length = length.and_then(|length| length.parse().ok()).unwrap_or(0);
@@ -185,7 +183,7 @@ fn parse(bytes: &[u8]) -> Option<HttpResponse> {
 }
 
 /// Decodes a chunked body; `None` until all of it has arrived.
-fn chunked(mut rest: &[u8]) -> Option<Vec<u8>> {
+fn decode_chunked_body(mut rest: &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     loop {
         let end = rest.windows(2).position(|window| window == b"\r\n")?;

@@ -9,50 +9,50 @@ pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Result of one check of a state: `true`, `Some` and `Ok` end the wait.
-pub trait Check {
+pub trait WaitCondition {
     /// The value that the wait returns.
     type Found;
 
     /// Returns the value that ends the wait, or a description of what was observed instead.
-    fn found(self) -> Result<Self::Found, String>;
+    fn into_result(self) -> Result<Self::Found, String>;
 }
 
-impl Check for bool {
+impl WaitCondition for bool {
     type Found = ();
 
-    fn found(self) -> Result<(), String> {
-        self.then_some(()).found()
+    fn into_result(self) -> Result<(), String> {
+        self.then_some(()).into_result()
     }
 }
 
-impl<T> Check for Option<T> {
+impl<T> WaitCondition for Option<T> {
     type Found = T;
 
-    fn found(self) -> Result<T, String> {
+    fn into_result(self) -> Result<T, String> {
         self.ok_or_else(String::new)
     }
 }
 
 /// On timeout, the test failure shows the last error.
-impl<T, E: std::fmt::Debug> Check for Result<T, E> {
+impl<T, E: std::fmt::Debug> WaitCondition for Result<T, E> {
     type Found = T;
 
-    fn found(self) -> Result<T, String> {
+    fn into_result(self) -> Result<T, String> {
         self.map_err(|seen| format!("; last seen: {seen:?}"))
     }
 }
 
 /// Waits for `work`. The test fails if that takes longer than [`TEST_TIMEOUT`] in real time, even if the runtime's clock is
 /// paused.
-pub fn within<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
+pub fn with_timeout<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut work = Box::pin(work);
     async move {
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
             match tokio::time::timeout(TEST_TIMEOUT, &mut work).await {
                 Ok(done) => return done,
                 Err(_late) => assert!(
-                    begun.elapsed() < TEST_TIMEOUT,
+                    started.elapsed() < TEST_TIMEOUT,
                     "not within {TEST_TIMEOUT:?}: {what}"
                 ),
             }
@@ -61,13 +61,13 @@ pub fn within<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Outpu
 }
 
 /// Repeats `check` until it succeeds. The test fails if that takes longer than [`TEST_TIMEOUT`].
-pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C::Found {
-    let begun = Instant::now();
+pub async fn wait_until<C: WaitCondition>(what: &str, mut check: impl AsyncFnMut() -> C) -> C::Found {
+    let started = Instant::now();
     loop {
-        match within(what, check()).await.found() {
+        match with_timeout(what, check()).await.into_result() {
             Ok(found) => return found,
             Err(seen) => assert!(
-                begun.elapsed() < TEST_TIMEOUT,
+                started.elapsed() < TEST_TIMEOUT,
                 "not within {TEST_TIMEOUT:?}: {what}{seen}"
             ),
         }
@@ -77,30 +77,30 @@ pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C
 
 /// Retries `attempt` until its result is good or `limit` has elapsed, and returns the last result. For tests that
 /// collect their failures and continue.
-pub async fn retry_for<T>(
+pub async fn retry_with_limit<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> T,
     is_good: impl Fn(&T) -> bool,
 ) -> T {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
-        let result = within("the end of an attempt", attempt()).await;
-        if is_good(&result) || begun.elapsed() >= limit {
+        let result = with_timeout("the end of an attempt", attempt()).await;
+        if is_good(&result) || started.elapsed() >= limit {
             return result;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// [`until`] for tests without a runtime.
+/// [`wait_until`] for tests without a runtime.
 #[track_caller]
-pub fn until_blocking<C: Check>(what: &str, mut check: impl FnMut() -> C) -> C::Found {
-    let begun = Instant::now();
+pub fn wait_until_blocking<C: WaitCondition>(what: &str, mut check: impl FnMut() -> C) -> C::Found {
+    let started = Instant::now();
     loop {
-        match check().found() {
+        match check().into_result() {
             Ok(found) => return found,
             Err(seen) => assert!(
-                begun.elapsed() < TEST_TIMEOUT,
+                started.elapsed() < TEST_TIMEOUT,
                 "not within {TEST_TIMEOUT:?}: {what}{seen}"
             ),
         }

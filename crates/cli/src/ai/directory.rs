@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
-use domain::ai::skill::{FILES_MAX, File, Files, MAIN, UNPACKED_MAX, is_safe_path};
+use domain::ai::skill::{FILES_MAX, File, Files, SKILL_MD_FILE_NAME, UNPACKED_BYTES_MAX, is_safe_path};
 use engine::platform;
 
 /// Maximum number of entries visited in a directory tree.
@@ -30,9 +30,9 @@ struct DirectoryListing {
 }
 
 fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<DirectoryListing, Failure> {
-    let (mut found, mut folders, mut count) = (DirectoryListing::default(), vec![PathBuf::new()], 0);
-    while let Some(folder) = folders.pop() {
-        let place = dir.join(&folder);
+    let (mut found, mut dirs, mut count) = (DirectoryListing::default(), vec![PathBuf::new()], 0);
+    while let Some(directory) = dirs.pop() {
+        let place = dir.join(&directory);
         for entry in fs::read_dir(&place).map_err(Failure::file(&place))? {
             let entry = entry.map_err(Failure::file(&place))?;
             count += 1;
@@ -40,11 +40,11 @@ fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<DirectoryListing, F
                 let why = format!("{} contains more than {ENTRIES_MAX} files", dir.display());
                 return Err(Failure::NotDone(why));
             }
-            let path = folder.join(entry.file_name());
+            let path = directory.join(entry.file_name());
             if skips(&entry.path()) {
                 found.skipped.push(path);
             } else if entry.file_type().map_err(Failure::file(&place))?.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else {
                 found.files.push(path);
             }
@@ -69,8 +69,8 @@ fn is_excluded_by_default(path: &Path) -> bool {
 }
 
 /// Returns the skill directories in `dir` (which may itself be a skill), and the paths that belong to no skill.
-pub(super) fn skills_in(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failure> {
-    let is_skill = |folder: &Path| folder.join(MAIN).is_file();
+pub(super) fn find_skill_dirs(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failure> {
+    let is_skill = |directory: &Path| directory.join(SKILL_MD_FILE_NAME).is_file();
     if is_skill(dir) {
         return Ok((vec![dir.to_owned()], Vec::new()));
     }
@@ -78,7 +78,7 @@ pub(super) fn skills_in(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failu
     let (skills, others): (Vec<_>, Vec<_>) = found.skipped.iter().partition(|path| is_skill(&dir.join(path)));
     if skills.is_empty() {
         let why = format!(
-            "no {MAIN} found in {} or its subdirectories; hidden directories such as .claude must be specified \
+            "no {SKILL_MD_FILE_NAME} found in {} or its subdirectories; hidden directories such as .claude must be specified \
              explicitly",
             dir.display()
         );
@@ -110,16 +110,19 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
                 "a skill cannot contain symbolic links; replace the link with a copy",
             ));
         }
-        let name = name.to_str().map(with_slashes).filter(|name| is_safe_path(name));
+        let name = name
+            .to_str()
+            .map(normalize_separators)
+            .filter(|name| is_safe_path(name));
         let name = name.ok_or_else(|| {
             refused("the file name is not valid UTF-8 or is not allowed on Windows; rename the file")
         })?;
         bytes += about.len();
-        if files.len() == FILES_MAX || bytes > UNPACKED_MAX as u64 {
+        if files.len() == FILES_MAX || bytes > UNPACKED_BYTES_MAX as u64 {
             return Err(Failure::NotDone(format!(
                 "{} exceeds the limit for a skill ({FILES_MAX} files, {} MiB)",
                 dir.display(),
-                UNPACKED_MAX >> 20
+                UNPACKED_BYTES_MAX >> 20
             )));
         }
         let file = File {
@@ -133,7 +136,7 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
 }
 
 /// Converts a path to the platform-independent form that skills use.
-fn with_slashes(path: &str) -> String {
+fn normalize_separators(path: &str) -> String {
     path.replace(std::path::MAIN_SEPARATOR, "/")
 }
 
@@ -147,13 +150,13 @@ pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
     }
     for (path, file) in files {
         let path = dir.join(path);
-        if let Some(folder) = path.parent() {
-            fs::create_dir_all(folder).map_err(Failure::file(folder))?;
+        if let Some(directory) = path.parent() {
+            fs::create_dir_all(directory).map_err(Failure::file(directory))?;
         }
         fs::write(&path, &file.content).map_err(Failure::file(&path))?;
         platform::set_executable(&path, file.is_executable).map_err(Failure::file(&path))?;
     }
     let there = walk(dir, is_excluded_by_default)?.files.into_iter();
-    let there = there.map(|path| with_slashes(&path.to_string_lossy()));
+    let there = there.map(|path| normalize_separators(&path.to_string_lossy()));
     Ok(there.filter(|path| !files.contains_key(path)).collect())
 }

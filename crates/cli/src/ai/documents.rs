@@ -5,16 +5,16 @@ use std::path::Path;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::mcp_file::{self, InvalidDocument, SERVER, invalid_document};
-use super::publishing::{Change, outcome_message};
-use super::{Kind, confirm, latest, not_found_message, still_latest_note};
+use super::mcp_file::{self, InvalidDocument, SERVER_SPEC_FIELD, invalid_document};
+use super::publishing::{AiWriteRequest, outcome_message};
+use super::{AiEntryKind, confirm, latest_version, not_found_message, not_latest_suffix};
 use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
 use crate::config::text_file::read_text;
 use crate::output::warn;
 use crate::{CommandResult, Failure, release};
 use client::{ReleaseOptions, ReleaseResult};
 use domain::ai::version::{LENGTH_MAX, Version};
-use domain::ai::{Object, mcp, text};
+use domain::ai::{Object, mcp, string_field};
 use domain::model::{NamespaceId, validate};
 use engine::settings::Settings;
 
@@ -29,8 +29,8 @@ struct Document {
 /// Checks the `url` of an agent card. The server reads the addresses from `supportedInterfaces`, so it would drop a
 /// `url` that is not listed there.
 fn check_url(card: &Object) -> Result<(), InvalidDocument> {
-    let interfaces = domain::ai::list(card, "supportedInterfaces");
-    match text(card, "url") {
+    let interfaces = domain::ai::array_field(card, "supportedInterfaces");
+    match string_field(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
             let why = "url is not listed in supportedInterfaces, which takes precedence; update that list too, or remove it";
             Err(invalid_document(url, why))
@@ -40,24 +40,31 @@ fn check_url(card: &Object) -> Result<(), InvalidDocument> {
 }
 
 impl Document {
-    fn read(kind: Kind, file: &Path, namespace: &str) -> Result<Document, Failure> {
+    fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<Document, Failure> {
         let (json, shown) = (read_text(file)?.text, file.display());
         let given: Object = serde_json::from_str(&json)
             .map_err(|error| Failure::NotDone(format!("{shown} is not a valid JSON object: {error}")))?;
-        Document::of(kind, given, namespace).map_err(|InvalidDocument { near, why }| {
+        Document::from_json_object(kind, given, namespace).map_err(|InvalidDocument { near, why }| {
             let near = Value::from(near).to_string();
             let line = json.lines().position(|line| line.contains(&near));
             Failure::NotDone(format!("{shown}, line {}: {why}", line.unwrap_or(0) + 1))
         })
     }
 
-    fn of(kind: Kind, given: Object, namespace: &str) -> Result<Document, InvalidDocument> {
+    fn from_json_object(
+        kind: AiEntryKind,
+        given: Object,
+        namespace: &str,
+    ) -> Result<Document, InvalidDocument> {
         let (main, parts) = match kind {
-            Kind::Agent => (
+            AiEntryKind::Agent => (
                 "agentCard",
                 Object::from_iter([("agentCard".to_owned(), given.into())]),
             ),
-            _ => (SERVER, mcp_file::read(given, &NamespaceId::new(namespace))?),
+            _ => (
+                SERVER_SPEC_FIELD,
+                mcp_file::read(given, &NamespaceId::new(namespace))?,
+            ),
         };
         let document = parts
             .get(main)
@@ -67,19 +74,19 @@ impl Document {
         let lacks = |field, example| {
             let why = format!(
                 "the {} is missing the field {field}; add it, for example \"{field}\": \"{example}\"",
-                kind.noun()
+                kind.display_name()
             );
             invalid_document(field, why)
         };
-        let name = text(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
-        let version = mcp::version_of(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
+        let name = string_field(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
+        let version = mcp::specification_version(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
         if version.len() > LENGTH_MAX || validate::data_id(version).is_err() {
             let why = format!(
                 "invalid version {version}: only letters, digits and - _ . : are allowed, for example 1.0.0"
             );
             return Err(invalid_document(version, why));
         }
-        if kind == Kind::Agent
+        if kind == AiEntryKind::Agent
             && !["url", "supportedInterfaces"]
                 .iter()
                 .any(|name| document.contains_key(*name))
@@ -89,7 +96,7 @@ impl Document {
                 "invalid agent card: url or supportedInterfaces is required",
             ));
         }
-        if kind == Kind::Agent {
+        if kind == AiEntryKind::Agent {
             check_url(&document)?;
         }
         Ok(Document {
@@ -104,7 +111,7 @@ impl Document {
     fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
         let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
         let by_rule = numbers.is_none_or(|(new, before)| new >= before);
-        let Some(server) = self.parts.get_mut(SERVER) else {
+        let Some(server) = self.parts.get_mut(SERVER_SPEC_FIELD) else {
             return insists || by_rule;
         };
         if !server["versionDetail"].is_object() {
@@ -119,7 +126,7 @@ impl Document {
 
 /// Releases a version. As with prompts and skills, it becomes the latest unless the current latest version is higher.
 pub(super) async fn put(
-    kind: Kind,
+    kind: AiEntryKind,
     file: &Path,
     as_latest: bool,
     way: &ChangeFlags,
@@ -127,15 +134,15 @@ pub(super) async fn put(
     settings: &Settings,
 ) -> CommandResult {
     let mut document = Document::read(kind, file, &place.namespace)?;
-    let (mut context, route) = (place.open(settings).await?, way.route.route());
+    let (mut context, route) = (place.write_context(settings).await?, way.route.route());
     let what = format!(
         "version {} of {} {}",
         document.version,
-        kind.noun(),
+        kind.display_name(),
         document.name
     );
     confirm(&context, "release", &what, &route)?;
-    let before = latest(&mut context, kind, &document.name, place).await?;
+    let before = latest_version(&mut context, kind, &document.name, place).await?;
     let before = before.filter(|before| *before != document.version);
     let is_latest = document.set_latest(before.as_deref(), as_latest);
     let parts: Vec<_> = document
@@ -146,7 +153,7 @@ pub(super) async fn put(
     let mut params = vec![("namespaceId", place.namespace.as_str())];
     params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
     let (verb, path) = match kind {
-        Kind::Agent
+        AiEntryKind::Agent
             if not_found_message(&mut context, kind, &document.name, None, place)
                 .await?
                 .is_none() =>
@@ -154,17 +161,20 @@ pub(super) async fn put(
             params.push(("setAsLatest", if is_latest { "true" } else { "false" }));
             (Method::PUT, kind.path())
         }
-        Kind::Agent => (Method::POST, kind.path()),
+        AiEntryKind::Agent => (Method::POST, kind.path()),
         _ => (Method::POST, "/mcp/version"),
     };
-    let released = if kind == Kind::Mcp && route == ReleaseOptions::default() {
+    let released = if kind == AiEntryKind::Mcp && route == ReleaseOptions::default() {
         // Nacos can add a version to an existing MCP server only through the client API.
         params.push(("reason", &way.message));
-        let sent = context.client.own(verb, "/v3/client/ai/mcp", &params).await;
+        let sent = context
+            .client
+            .request_extension(verb, "/v3/client/ai/mcp", &params)
+            .await;
         sent.map_err(|error| with_fix_hint(error.into()))?;
         ReleaseResult::default()
     } else {
-        let change = Change {
+        let change = AiWriteRequest {
             verb,
             path,
             params: &params,
@@ -173,13 +183,13 @@ pub(super) async fn put(
         let sent = change.send(&mut context, &way.message, &route).await;
         sent.map_err(with_fix_hint)?.1
     };
-    let mut said = outcome_message(["release", "released"], &what, &released, &route);
-    said.push_str(&latest_note(&document, before.as_deref(), is_latest));
-    Ok(release::output(&context, said, &released))
+    let mut output = outcome_message(["release", "released"], &what, &released, &route);
+    output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
+    Ok(release::output(&context, output, &released))
 }
 
 /// Describes which version is the latest after `document` was released. Warns if it is still the `previous` one.
-fn latest_note(document: &Document, previous: Option<&str>, is_latest: bool) -> String {
+fn latest_version_message(document: &Document, previous: Option<&str>, is_latest: bool) -> String {
     let is_draft = document
         .parts
         .get("createDraft")
@@ -192,7 +202,7 @@ fn latest_note(document: &Document, previous: Option<&str>, is_latest: bool) -> 
             warn(format_args!(
                 "version {previous} remains the latest; use --latest to mark {version} as the latest"
             ));
-            still_latest_note(previous)
+            not_latest_suffix(previous)
         }
         None => String::new(),
     }

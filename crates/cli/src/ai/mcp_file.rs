@@ -3,18 +3,18 @@
 
 use serde_json::{Value, json};
 
-use domain::ai::{Object, list, mcp, text};
+use domain::ai::{Object, array_field, mcp, string_field};
 use domain::model::{NamespaceId, address};
 
-pub(super) const SERVER: &str = "serverSpecification";
-const ENDPOINT: &str = "endpointSpecification";
-/// Request parameters other than [`SERVER`], by their field names in a file.
-const PARTS: [(&str, &str); 5] = [
+pub(super) const SERVER_SPEC_FIELD: &str = "serverSpecification";
+const ENDPOINT_SPEC_FIELD: &str = "endpointSpecification";
+/// Request parameters other than [`SERVER_SPEC_FIELD`], by their field names in a file.
+const RELEASE_PARAM_FIELDS: [(&str, &str); 5] = [
     ("toolSpec", "toolSpecification"),
     ("toolSpecification", "toolSpecification"),
     ("resourceSpec", "resourceSpecification"),
     ("resourceSpecification", "resourceSpecification"),
-    (ENDPOINT, ENDPOINT),
+    (ENDPOINT_SPEC_FIELD, ENDPOINT_SPEC_FIELD),
 ];
 /// Protocols that Nacos supports.
 const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "https", "dubbo"];
@@ -36,22 +36,22 @@ pub(super) fn invalid_document(near: &str, why: impl Into<String>) -> InvalidDoc
 
 /// Returns the parameters of the release request, by name.
 pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
-    let mut parts = take_parts(&mut given);
-    let mut server = match given.remove(SERVER) {
+    let mut parts = take_release_params(&mut given);
+    let mut server = match given.remove(SERVER_SPEC_FIELD) {
         Some(Value::Object(mut server)) => {
             parts.extend(given.remove_entry("createDraft"));
             if let Some(name) = given.keys().find(|name| *name != "mcpName") {
-                return Err(unknown(name));
+                return Err(unknown_field_error(name));
             }
-            for (name, part) in take_parts(&mut server) {
+            for (name, part) in take_release_params(&mut server) {
                 parts.entry(name).or_insert(part);
             }
             server
         }
         Some(_) => {
             return Err(invalid_document(
-                SERVER,
-                format!("{SERVER} must be a JSON object"),
+                SERVER_SPEC_FIELD,
+                format!("{SERVER_SPEC_FIELD} must be a JSON object"),
             ));
         }
         None => parse_bare_server(given, namespace)?,
@@ -75,15 +75,18 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
         ));
     }
     check_front_endpoints(&server)?;
-    if is_of_registry && text(&server, "protocol").is_none() {
+    if is_of_registry && string_field(&server, "protocol").is_none() {
         if let Some(endpoint) = add_remotes(&mut server)? {
-            parts.entry(ENDPOINT).or_insert(endpoint);
+            parts.entry(ENDPOINT_SPEC_FIELD).or_insert(endpoint);
         }
-    } else if let Some(name) = server.keys().find(|name| !is_of_registry && is_mistyped(name)) {
-        return Err(unknown(name));
+    } else if let Some(name) = server
+        .keys()
+        .find(|name| !is_of_registry && is_misspelled_field(name))
+    {
+        return Err(unknown_field_error(name));
     }
     for protocol in ["protocol", "frontProtocol"]
-        .map(|name| text(&server, name))
+        .map(|name| string_field(&server, name))
         .into_iter()
         .flatten()
     {
@@ -95,12 +98,12 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
             return Err(invalid_document(protocol, why));
         }
     }
-    parts.insert(SERVER.to_owned(), server.into());
+    parts.insert(SERVER_SPEC_FIELD.to_owned(), server.into());
     Ok(parts)
 }
 
-fn take_parts(from: &mut Object) -> Object {
-    let parts = PARTS.map(|(name, sent)| Some((sent.to_owned(), from.remove(name)?)));
+fn take_release_params(from: &mut Object) -> Object {
+    let parts = RELEASE_PARAM_FIELDS.map(|(name, sent)| Some((sent.to_owned(), from.remove(name)?)));
     parts
         .into_iter()
         .flatten()
@@ -108,15 +111,15 @@ fn take_parts(from: &mut Object) -> Object {
         .collect()
 }
 
-fn unknown(name: &str) -> InvalidDocument {
+fn unknown_field_error(name: &str) -> InvalidDocument {
     let why = format!(
-        "unknown field {name}; expected {SERVER}, toolSpecification, resourceSpecification or {ENDPOINT}"
+        "unknown field {name}; expected {SERVER_SPEC_FIELD}, toolSpecification, resourceSpecification or {ENDPOINT_SPEC_FIELD}"
     );
     invalid_document(name, why)
 }
 
-/// Whether a field of the server specification is probably a misspelling of one of [`PARTS`].
-fn is_mistyped(name: &str) -> bool {
+/// Whether a field of the server specification is probably a misspelling of one of [`RELEASE_PARAM_FIELDS`].
+fn is_misspelled_field(name: &str) -> bool {
     let begins = ["tool", "resource", "endpoint"]
         .iter()
         .any(|part| name.starts_with(part));
@@ -154,7 +157,7 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
         detail.remove("is_latest");
     }
     if server.contains_key("namespaceId") {
-        mcp::move_to(&mut server, None, namespace);
+        mcp::relocate_specification(&mut server, None, namespace);
     }
     server.retain(|name, _| name != "id" && !mcp::COMPUTED_FIELDS.contains(&name.as_str()));
     Ok(server)
@@ -164,7 +167,7 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
 /// `endpointSpecification` if the server has an address without variables.
 fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();
-    for remote in list(server, "remotes") {
+    for remote in array_field(server, "remotes") {
         let protocol = match remote["type"].as_str() {
             Some("streamable-http") => "mcp-streamable",
             Some("sse") => "mcp-sse",
@@ -175,7 +178,7 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
         };
         let url = remote["url"].as_str();
         let url = url.ok_or_else(|| invalid_document("remotes", "each entry in remotes must have a url"))?;
-        let known = Remote::of(url, remote);
+        let known = RemoteEndpoint::from_url(url, remote);
         if known.is_none() && !url.contains('{') {
             return Err(invalid_document(
                 url,
@@ -214,7 +217,8 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
         };
         fronts.iter().map(address).collect()
     };
-    let given = addresses(server).filter(|given| !given.is_empty() && text(server, "protocol").is_some());
+    let given =
+        addresses(server).filter(|given| !given.is_empty() && string_field(server, "protocol").is_some());
     let mut derived = server.clone();
     let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
         return Ok(());
@@ -228,7 +232,7 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
 }
 
 /// A remote endpoint in a `server.json`.
-struct Remote {
+struct RemoteEndpoint {
     scheme: String,
     host: String,
     port: u16,
@@ -237,17 +241,17 @@ struct Remote {
     headers: Value,
 }
 
-impl Remote {
+impl RemoteEndpoint {
     /// Parses a URL. Returns `None` if it is malformed or contains variables, which only MCP Registry clients can
     /// substitute.
-    fn of(url: &str, remote: &Value) -> Option<Remote> {
+    fn from_url(url: &str, remote: &Value) -> Option<RemoteEndpoint> {
         let uri: http::Uri = url.parse().ok().filter(|_| !url.contains('{'))?;
         let scheme = uri.scheme_str()?;
         // An out-of-range port is parsed as no port.
         if uri.port().is_none() && !uri.authority()?.as_str().ends_with(uri.host()?) {
             return None;
         }
-        Some(Remote {
+        Some(RemoteEndpoint {
             scheme: scheme.to_owned(),
             host: address::strip_brackets(uri.host()?).to_owned(),
             port: uri.port_u16().unwrap_or(if scheme == "http" { 80 } else { 443 }),
@@ -260,7 +264,7 @@ impl Remote {
         json!({
             "type": protocol,
             "endpointType": "DIRECT",
-            "endpointData": address::join(&self.host, self.port),
+            "endpointData": address::join_host_port(&self.host, self.port),
             "protocol": self.scheme,
             "path": self.path,
             "headers": self.headers,

@@ -1,17 +1,17 @@
 //! Promotes prompts and skills for `rnacos config promote`: the latest version of each becomes the latest in the target
 //! namespace.
 
-use super::publishing::{NewVersion, supports_publish_routes};
+use super::publishing::{NewVersion, supports_release_modes};
 use crate::{Context, Failure};
 use client::{ClientError, ReleaseOptions};
-use domain::ai::copy::VersionCopy;
+use domain::ai::copy::ExportedAiVersion;
 use domain::ai::mcp::{self, Summary};
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
 use domain::ai::skill::Skill;
 use domain::ai::version;
 use domain::config::Pattern;
-use domain::kinds::Copier;
+use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
 use migration::skipped;
 
@@ -33,7 +33,7 @@ pub(crate) struct Promotion {
 /// A version to publish.
 struct PromotedVersion {
     /// The version, including its content.
-    copy: VersionCopy,
+    copy: ExportedAiVersion,
     /// Whether the target has a published version.
     is_known: bool,
     /// Whether the version number is higher than all versions in the target namespace. If not, the version gets the
@@ -78,12 +78,14 @@ impl Promotion {
             }
         }
         if pattern.is_empty() {
-            let left = skipped::of_namespace(&mut context.client, from, Copier::Promote, &[]).await?;
+            let left =
+                skipped::skipped_namespace_data(&mut context.client, from, CopyOperation::Promote, &[])
+                    .await?;
             plan.left.extend(left.iter().map(ToString::to_string));
         }
         let all = context
             .client
-            .modern(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
+            .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
             .await;
         // These keys are used only for a hint, which unauthenticated clients do not get.
         let all = all.ok().flatten().unwrap_or_default();
@@ -122,7 +124,7 @@ impl Promotion {
         let there = client.resource_versions(kind, &self.to, name).await?;
         let newest = there.iter().rfind(|there| there.state != State::Draft);
         if let Some(newest) = newest
-            && is_equal(&copy, &client.resource_content(newest).await?)
+            && has_same_version_content(&copy, &client.resource_content(newest).await?)
         {
             self.equal += 1;
         } else if let Some(draft) = there.iter().find(|there| there.state == State::Draft) {
@@ -158,9 +160,9 @@ impl Promotion {
         let left = self
             .left
             .iter()
-            .map(|left| format!("not copied: {}\n", crate::output::one_line(left)));
+            .map(|left| format!("not copied: {}\n", crate::output::sanitize_line(left)));
         let keys = (!self.replaced_keys.is_empty()).then(|| {
-            let keys = crate::output::one_line(&self.replaced_keys.join(", "));
+            let keys = crate::output::sanitize_line(&self.replaced_keys.join(", "));
             format!("this command replaces the entire content; promote in the console instead to keep the values of \
                  these environment-specific keys: {keys}\n")
         });
@@ -174,7 +176,7 @@ impl Promotion {
         message: &str,
         route: &ReleaseOptions,
     ) -> Result<(), Failure> {
-        if self.is_empty() || (!route.needs_login() && !supports_publish_routes(context).await?) {
+        if self.is_empty() || (!route.needs_login() && !supports_release_modes(context).await?) {
             return Ok(());
         }
         let checked = self.execute(context, message, &route.dry_run()).await;
@@ -234,7 +236,7 @@ impl Promotion {
 
 /// Adapts the content of a config in namespace `from` for the target config `to`. An MCP server then refers to the
 /// services of the target namespace, and stays disabled if an operator disabled it there.
-pub(crate) async fn content_for(
+pub(crate) async fn adapt_content_to_target(
     context: &mut Context,
     from: &str,
     to: client::Key<'_>,
@@ -244,29 +246,24 @@ pub(crate) async fn content_for(
     let is_off = |summary: &Summary| {
         summary
             .0
-            .get(mcp::ENABLED)
+            .get(mcp::ENABLED_FIELD)
             .is_some_and(|enabled| *enabled == false)
     };
-    if group == mcp::VERSIONS
+    if group == mcp::MCP_SUMMARY_GROUP
         && let Some(there) = context.client.config(to).await?
         && Summary::read(there.content.as_bytes()).is_some_and(|there| is_off(&there))
         && let Some(mut summary) = Summary::read(content.as_bytes()).filter(|summary| !is_off(summary))
     {
-        summary.0.insert(mcp::ENABLED.to_owned(), false.into());
-        return Ok(summary.write());
+        summary.0.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
+        return Ok(summary.to_config_content());
     }
     let (source, target) = (NamespaceId::new(from), NamespaceId::new(namespace));
-    Ok(mcp::moved(group, &content, Some(&source), &target).unwrap_or(content))
+    Ok(mcp::relocate_config_content(group, &content, Some(&source), &target).unwrap_or(content))
 }
 
 /// Whether two versions have the same content, ignoring the version number in the files of a skill.
-fn is_equal(copy: &VersionCopy, other: &[u8]) -> bool {
-    let skills = || {
-        Some((
-            Skill::from_packed(&copy.content).ok()?,
-            Skill::from_packed(other).ok()?,
-        ))
-    };
+fn has_same_version_content(copy: &ExportedAiVersion, other: &[u8]) -> bool {
+    let skills = || Some((Skill::from_zip(&copy.content).ok()?, Skill::from_zip(other).ok()?));
     copy.content == other
         || (copy.kind == Kind::Skill
             && skills().is_some_and(|(own, other)| own.has_same_contents_and_modes(&other)))

@@ -3,12 +3,12 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::release::{proposal_suffix, unsupported_route_error};
+use crate::release::{proposal_suffix, unsupported_release_mode_error};
 use crate::{Context, Failure};
 use client::{ReleaseOptions, ReleaseResult};
 
 /// A write request.
-pub(super) struct Change<'a> {
+pub(super) struct AiWriteRequest<'a> {
     pub(super) verb: Method,
     /// Path relative to `/v3/admin/ai`.
     pub(super) path: &'a str,
@@ -17,7 +17,7 @@ pub(super) struct Change<'a> {
     pub(super) file: Option<&'a [u8]>,
 }
 
-impl Change<'_> {
+impl AiWriteRequest<'_> {
     /// Sends the request. Returns its result, or the expected result if it has not taken effect yet.
     pub(super) async fn send(
         self,
@@ -25,8 +25,8 @@ impl Change<'_> {
         reason: &str,
         route: &ReleaseOptions,
     ) -> Result<(Value, ReleaseResult), Failure> {
-        if *route != ReleaseOptions::default() && !supports_publish_routes(context).await? {
-            return Err(unsupported_route_error());
+        if *route != ReleaseOptions::default() && !supports_release_modes(context).await? {
+            return Err(unsupported_release_mode_error());
         }
         let client = &mut context.client;
         let routed = route.params(reason);
@@ -38,7 +38,7 @@ impl Change<'_> {
         let path = format!("/v3/{area}/ai{}", self.path);
         let answer = match self.file {
             Some(file) => client.upload_extension_file(&path, &params, file).await?,
-            None => client.own(self.verb, &path, &params).await?,
+            None => client.request_extension(self.verb, &path, &params).await?,
         };
         // Nacos and rnacos 0.3 return only the result.
         if answer.get("isDryRun").is_none() {
@@ -52,10 +52,10 @@ impl Change<'_> {
 
 /// Whether the server supports release modes (dry run, proposal and others) for the AI registry. Other servers would
 /// ignore the mode and apply the change immediately.
-pub(super) async fn supports_publish_routes(context: &mut Context) -> Result<bool, Failure> {
+pub(super) async fn supports_release_modes(context: &mut Context) -> Result<bool, Failure> {
     let known = context
         .client
-        .modern(Method::GET, "/v3/client/ai/capabilities", &[])
+        .request_v3(Method::GET, "/v3/client/ai/capabilities", &[])
         .await?;
     Ok(known.is_some_and(|known| known["capabilities"]["releaseRoutes"] == true))
 }
@@ -87,7 +87,7 @@ pub(super) struct NewVersion<'a> {
 }
 
 /// The result of publishing a new version.
-pub(super) struct Published {
+pub(super) struct VersionPublishResult {
     /// Message that describes the result.
     pub(super) said: String,
     pub(super) version: String,
@@ -102,14 +102,14 @@ impl NewVersion<'_> {
         &self,
         context: &mut Context,
         route: &ReleaseOptions,
-    ) -> Result<Published, Failure> {
+    ) -> Result<VersionPublishResult, Failure> {
         let (noun, base, parameter, first) = match self.file {
             None => ("prompt", "/prompt", "promptKey", "draft"),
             Some(_) => ("skill", "/skills", "skillName", "upload"),
         };
         let named = [("namespaceId", self.namespace), (parameter, self.name)];
         let more = [("commitMsg", self.message), ("publish", "true")];
-        let change = Change {
+        let change = AiWriteRequest {
             verb: Method::POST,
             path: &format!("{base}/{first}"),
             params: &[&named[..], &more, &self.params].concat(),
@@ -125,7 +125,7 @@ impl NewVersion<'_> {
         let version = match made["version"].as_str() {
             Some(version) => version.to_owned(),
             None => {
-                self.submit(context, &format!("/v3/admin/ai{base}"), &named)
+                self.submit_draft(context, &format!("/v3/admin/ai{base}"), &named)
                     .await?
             }
         };
@@ -144,7 +144,7 @@ impl NewVersion<'_> {
                 proposal_suffix(&released, route)
             ));
         }
-        Ok(Published {
+        Ok(VersionPublishResult {
             said,
             version,
             is_new,
@@ -153,25 +153,27 @@ impl NewVersion<'_> {
     }
 
     /// Publishes the draft that Nacos and rnacos 0.3 create from an upload. Returns its version.
-    async fn submit(
+    async fn submit_draft(
         &self,
         context: &mut Context,
         base: &str,
         named: &[(&str, &str)],
     ) -> Result<String, Failure> {
         let client = &mut context.client;
-        let submitted = client.own(Method::POST, &format!("{base}/submit"), named).await?;
+        let submitted = client
+            .request_extension(Method::POST, &format!("{base}/submit"), named)
+            .await?;
         let version = submitted.as_str().unwrap_or_default();
         // Servers with a review step publish the draft later. For a skill, the command waits until it is published.
         if self.file.is_none() {
             let params = [named, &[("version", version)]].concat();
             client
-                .own(Method::POST, &format!("{base}/publish"), &params)
+                .request_extension(Method::POST, &format!("{base}/publish"), &params)
                 .await?;
         }
         if let Some(scope) = self.params.iter().find(|(name, _)| *name == "scope") {
             client
-                .own(
+                .request_extension(
                     Method::PUT,
                     &format!("{base}/scope"),
                     &[named, &[*scope]].concat(),

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::{directory, publish};
 use crate::arguments::ai::{NamespaceTarget, SkillPushCommand};
-use crate::output::counted;
+use crate::output::format_count;
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::ReleaseResult;
 use domain::ai::skill::{self, Files, InvalidSkill, Skill};
@@ -15,29 +15,29 @@ use engine::terminal::print_error;
 
 /// Publishes the skill in a directory, or all skills below it. A failed skill does not stop the others.
 pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> CommandResult {
-    let (folders, others) = directory::skills_in(&pushed.dir)?;
-    let mut context = pushed.place.open(settings).await?;
+    let (dirs, others) = directory::find_skill_dirs(&pushed.dir)?;
+    let mut context = pushed.place.write_context(settings).await?;
     let (mut lines, mut all, mut names) = (Vec::new(), ReleaseResult::default(), BTreeSet::new());
-    for dir in &folders {
-        match push_one(&mut context, dir, pushed, &mut names).await {
-            Ok((said, released)) => {
-                lines.push(said);
+    for dir in &dirs {
+        match push_skill(&mut context, dir, pushed, &mut names).await {
+            Ok((output, released)) => {
+                lines.push(output);
                 all.is_dry_run = released.is_dry_run;
-                all.release = released.release.filter(|_| folders.len() == 1);
+                all.release = released.release.filter(|_| dirs.len() == 1);
                 match all.proposal {
                     None => all.proposal = released.proposal,
                     Some(_) => all.more_proposals.extend(released.proposal),
                 }
                 all.warnings.extend(released.warnings);
             }
-            Err(failure) if folders.len() == 1 => return Err(failure),
+            Err(failure) if dirs.len() == 1 => return Err(failure),
             Err(failure @ Failure::Client(_)) => {
                 print_error(format_args!("rnacos: {}: {failure}", dir.display()))
             }
             Err(failure) => print_error(format_args!("rnacos: {failure}")),
         }
     }
-    let failed = folders.len() - lines.len();
+    let failed = dirs.len() - lines.len();
     if !others.is_empty() {
         lines.push(format!(
             "skipped (not part of any skill): {}",
@@ -47,7 +47,7 @@ pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> Comm
     if failed > 0 {
         lines.push(format!(
             "failed to publish {failed} of {}",
-            counted(folders.len(), "skill")
+            format_count(dirs.len(), "skill")
         ));
         return Err(Failure::NotDone(lines.join("\n")));
     }
@@ -55,7 +55,7 @@ pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> Comm
 }
 
 /// Publishes one skill. `names` are the names of the skills processed so far.
-async fn push_one(
+async fn push_skill(
     context: &mut Context,
     dir: &Path,
     pushed: &SkillPushCommand,
@@ -115,21 +115,24 @@ pub(super) async fn get(
         chosen,
     ]
     .concat();
-    let packed = context.client.skill_file("/v3/client/ai/skills", &params).await?;
+    let packed = context
+        .client
+        .download_skill_zip("/v3/client/ai/skills", &params)
+        .await?;
     let files = skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("skill {name}: {error}")))?;
-    let (dir, folder) = (dir.join(name), format!("{name}/"));
-    let inside = |path: String| path.strip_prefix(&folder).unwrap_or(&path).to_owned();
+    let (dir, directory) = (dir.join(name), format!("{name}/"));
+    let inside = |path: String| path.strip_prefix(&directory).unwrap_or(&path).to_owned();
     let files: Files = files
         .into_iter()
         .map(|(path, file)| (inside(path), file))
         .collect();
     let others = directory::write(&dir, &files)?;
-    let mut said = format!("wrote {} to {}", counted(files.len(), "file"), dir.display());
+    let mut output = format!("wrote {} to {}", format_count(files.len(), "file"), dir.display());
     if !others.is_empty() {
-        said.push_str(&format!(
+        output.push_str(&format!(
             "; existing files that are not part of this version: {}",
             skill::format_paths(others)
         ));
     }
-    Ok(Output::done(context.json, said))
+    Ok(Output::success(context.json, output))
 }

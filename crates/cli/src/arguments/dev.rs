@@ -32,15 +32,15 @@ pub(crate) struct Load {
 
 /// Parses a value of `--load`. A path can also contain `=`; a `./` prefix prevents it from being parsed as a namespace.
 fn load(text: &str) -> Result<Load, String> {
-    let (namespace, folder) = match text.split_once('=') {
-        Some((id, folder)) if !id.is_empty() && validate::namespace_id(id).is_ok() => (id, folder),
+    let (namespace, dir) = match text.split_once('=') {
+        Some((id, dir)) if !id.is_empty() && validate::namespace_id(id).is_ok() => (id, dir),
         _ => ("public", text),
     };
-    if folder.is_empty() {
+    if dir.is_empty() {
         return Err("a directory is required".to_owned());
     }
     Ok(Load {
         namespace: namespace.to_owned(),
-        folder: folder.into(),
+        folder: dir.into(),
     })
 }

@@ -1,14 +1,14 @@
 //! Suggests the next step for each cluster problem. If a problem involves several nodes, the advice covers all of them,
 //! because per-node advice would not solve it.
 
-use raft::{Index, NodeId, Space};
+use raft::{DiskSpaceLevel, Index, NodeId};
 
-use super::report::{MemberView, Reports};
+use super::report::{MemberReports, MemberView};
 use super::status_error::{StatusError, StatusErrorKind};
 use engine::cluster::{ReplicaState, StatusReport};
 
 /// States which node's membership the table shows when no leader has responded.
-pub(super) fn membership_source_note(base: &StatusReport, is_explained: bool) -> String {
+pub(super) fn membership_source_message(base: &StatusReport, is_explained: bool) -> String {
     let id = base.identity.node_id;
     let shown = format!("the table shows the membership as seen by node {id}");
     if let Some(leader) = base.status.leader {
@@ -25,7 +25,7 @@ pub(super) fn membership_source_note(base: &StatusReport, is_explained: bool) ->
 
 /// Explains why there is no leader, if the reports show the cause, and what to do. `base` is the node whose membership
 /// is used. Empty if the nodes could elect a leader.
-pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<String> {
+pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> Vec<String> {
     let configuration = &base.status.configuration;
     let report_of = |id| {
         let found = reports.iter().find(|(member, _)| member.id == id);
@@ -36,9 +36,9 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
         return vec![format!("this cluster was abandoned: {reason}")];
     }
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
-        return vec![for_unreachable_leader(follower, reports)];
+        return vec![unreachable_leader_advice(follower, reports)];
     }
-    if configuration.has_quorum(|id| report_of(id).is_some_and(vote_counts)) {
+    if configuration.has_quorum(|id| report_of(id).is_some_and(has_effective_vote)) {
         return Vec::new();
     }
     let missing: Vec<(NodeId, &StatusError)> = reports
@@ -53,18 +53,18 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
     if !refusing.is_empty() {
         let are_majority =
             configuration.has_quorum(|id| refusing.iter().any(|(refusing, _)| *refusing == id));
-        return for_rejecting_nodes(base, reports, are_majority);
+        return rejecting_nodes_advice(base, reports, are_majority);
     }
     let silent: Vec<NodeId> = missing.iter().map(|(id, _)| *id).collect();
     if heard().any(is_wiped_for_repair) {
-        return for_wiped_members(reports, &silent);
+        return wiped_members_advice(reports, &silent);
     }
     if configuration.has_quorum(|id| report_of(id).is_some()) {
         let doubtful = configuration.voters.iter().copied();
         let doubtful: Vec<NodeId> = doubtful
-            .filter(|id| report_of(*id).is_some_and(|report| !vote_counts(report)))
+            .filter(|id| report_of(*id).is_some_and(|report| !has_effective_vote(report)))
             .collect();
-        return vec![for_suspect_members(&doubtful, &silent)];
+        return vec![suspect_members_advice(&doubtful, &silent)];
     }
     let best = heard().max_by_key(|report| (report.status.committed, report.status.last));
     let best = best.map_or(&base.identity, |report| &report.identity);
@@ -74,7 +74,7 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
             "quorum lost: a majority of the voters is not responding (missing: node {}), so writes and member \
              removals are not possible. Restart these nodes with their existing data. If they are running, fix the \
              network between them and node {}",
-            list(silent),
+            format_node_ids(silent),
             base.identity.node_id
         ),
         format!(
@@ -92,9 +92,9 @@ fn is_wiped_for_repair(report: &StatusReport) -> bool {
 }
 
 /// Advice for the case that members have discarded their data for a repair and the others are not a majority.
-fn for_wiped_members(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
+fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<String> {
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
-    let emptied = list(
+    let emptied = format_node_ids(
         heard()
             .filter(|report| is_wiped_for_repair(report))
             .map(|report| report.identity.node_id),
@@ -122,13 +122,13 @@ fn for_wiped_members(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
     sentences.push(match silent {
         [] => format!("the cluster cannot recover automatically, and a quarantined log in aside/ may contain writes that no \
              running node has; {runbook}"),
-        _ => format!("start node {} with its existing data. If that is not possible or does not help, {runbook}", list(silent.iter().copied())),
+        _ => format!("start node {} with its existing data. If that is not possible or does not help, {runbook}", format_node_ids(silent.iter().copied())),
     });
     sentences
 }
 
 /// Advice for the case that a follower is in contact with a leader that this command cannot reach. No data is lost.
-fn for_unreachable_leader(follower: &StatusReport, reports: &Reports) -> String {
+fn unreachable_leader_advice(follower: &StatusReport, reports: &MemberReports) -> String {
     let id = follower.identity.node_id;
     let missing = reports.iter().filter_map(|(member, report)| {
         let obstacle = report.as_ref().err()?;
@@ -142,14 +142,14 @@ fn for_unreachable_leader(follower: &StatusReport, reports: &Reports) -> String 
 }
 
 /// Whether the node's vote counts towards a majority.
-fn vote_counts(report: &StatusReport) -> bool {
+fn has_effective_vote(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
 /// Advice for the case that the nodes whose votes count are not a majority.
-fn for_suspect_members(doubtful: &[NodeId], silent: &[NodeId]) -> String {
+fn suspect_members_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow docs/operations/runbooks/machines-rolled-back.md";
-    let doubtful = list(doubtful.iter().copied());
+    let doubtful = format_node_ids(doubtful.iter().copied());
     let cause = format!(
         "node {doubtful} may be missing acknowledged writes, for example after its data directory was rolled back to \
          an outdated copy, and without it there is no quorum to elect a leader"
@@ -157,7 +157,7 @@ fn for_suspect_members(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     if silent.is_empty() {
         return format!("{cause}. The cluster cannot recover automatically; {runbook}");
     }
-    let silent = list(silent.iter().copied());
+    let silent = format_node_ids(silent.iter().copied());
     format!(
         "{cause}. Start node {silent} with its existing data. If that is not possible or does not help, {runbook}"
     )
@@ -165,7 +165,7 @@ fn for_suspect_members(doubtful: &[NodeId], silent: &[NodeId]) -> String {
 
 /// Advice for nodes that are running but reject connections from the node `base`. If they are a majority, they probably
 /// form a cluster without that node.
-fn for_rejecting_nodes(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<String> {
+fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majority: bool) -> Vec<String> {
     let own = base.identity.node_id;
     let configuration = &base.status.configuration;
     let voters = reports
@@ -180,7 +180,7 @@ fn for_rejecting_nodes(base: &StatusReport, reports: &Reports, are_majority: boo
     let mut sentences = Vec::new();
     for kind in kinds {
         let of_kind: Vec<_> = missing.iter().filter(|(_, why)| why.kind == kind).collect();
-        let ids = list(of_kind.iter().map(|(member, _)| member.id));
+        let ids = format_node_ids(of_kind.iter().map(|(member, _)| member.id));
         let details = of_kind.first().map_or("", |(_, why)| &why.sentence);
         sentences.push(match kind {
             StatusErrorKind::Silent => format!("node {ids} is not responding ({details}); start it with its existing data"),
@@ -218,7 +218,7 @@ fn for_rejecting_nodes(base: &StatusReport, reports: &Reports, are_majority: boo
 /// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a leader,
 /// and only then is it known to be current. If the missing leader has already been explained (`is_explained`), members
 /// that are only affected by that get no advice.
-pub(super) fn for_member(
+pub(super) fn member_advice(
     member: &MemberView,
     report: &Result<StatusReport, StatusError>,
     leads: bool,
@@ -228,7 +228,7 @@ pub(super) fn for_member(
     let report = match report {
         Ok(report) => report,
         Err(_) if is_explained => return None,
-        Err(obstacle) => return Some(for_missing(id, obstacle, leads)),
+        Err(obstacle) => return Some(missing_member_advice(id, obstacle, leads)),
     };
     if let Some(failure) = &report.failure {
         return Some(format!(
@@ -245,16 +245,18 @@ pub(super) fn for_member(
     }
     if report.replica_state == Some(ReplicaState::Lagging) {
         let step = match report.space {
-            Space::Ample => {
+            DiskSpaceLevel::Ample => {
                 "see its log for the cause, and check its disk and its network connection to the leader"
             }
-            Space::Low | Space::Critical => "it is low on disk space; free up space on its data volume",
+            DiskSpaceLevel::Low | DiskSpaceLevel::Critical => {
+                "it is low on disk space; free up space on its data volume"
+            }
         };
         return Some(format!(
             "node {id} is lagging and redirects its clients to other nodes: {step}"
         ));
     }
-    if report.space != Space::Ample {
+    if report.space != DiskSpaceLevel::Ample {
         return Some(format!(
             "node {id} is low on disk space; free up space on its data volume"
         ));
@@ -264,7 +266,7 @@ pub(super) fn for_member(
     })
 }
 
-fn for_missing(id: u64, obstacle: &StatusError, leads: bool) -> String {
+fn missing_member_advice(id: u64, obstacle: &StatusError, leads: bool) -> String {
     match obstacle.kind {
         StatusErrorKind::Silent if leads => format!(
             "node {id} is not responding ({obstacle}); start it. If its data is lost, run `rnacos cluster remove \
@@ -294,7 +296,7 @@ fn for_missing(id: u64, obstacle: &StatusError, leads: bool) -> String {
 }
 
 /// Formats node IDs as `1, 2, 3`.
-fn list(ids: impl IntoIterator<Item = NodeId>) -> String {
+fn format_node_ids(ids: impl IntoIterator<Item = NodeId>) -> String {
     let ids: Vec<String> = ids.into_iter().map(|id| id.to_string()).collect();
     ids.join(", ")
 }

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use raft::{Configuration, Member, NodeId, PeerStatus, RoleKind, Space};
+use raft::{Configuration, DiskSpaceLevel, Member, NodeId, PeerStatus, RoleKind};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::Failure;
 use super::advice;
-use super::rpc::{Operator, RETRY_DELAY, exact_target, leader_of};
+use super::rpc::{ClusterAdminClient, RETRY_DELAY, exact_target, reported_leader};
 use super::status_error::StatusError;
-use crate::output::table_of;
+use crate::output::format_table;
 use engine::capacity::{LimitUsage, lost_node_notice};
 use engine::clock;
 use engine::cluster::{Divergence, ReplicaState, StatusReport};
@@ -23,7 +23,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The current state of a cluster according to its leader and its members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct View {
+pub struct ClusterView {
     /// Cluster ID, 32 hexadecimal digits.
     pub cluster: String,
     /// Node ID of the leader; `None` if there is no leader or it does not respond.
@@ -94,7 +94,7 @@ pub struct MemberView {
 }
 
 /// Queries one member, then the leader that it reports, then all members.
-pub(super) async fn collect_view(operator: &Operator) -> Result<View, Failure> {
+pub(super) async fn collect_view(operator: &ClusterAdminClient) -> Result<ClusterView, Failure> {
     let first = operator.first_status().await?;
     let mut base = first.clone();
     // Only the leader knows the current membership; an isolated or removed member has a stale one. If a member turns
@@ -108,20 +108,20 @@ pub(super) async fn collect_view(operator: &Operator) -> Result<View, Failure> {
             .find(|report| report.status.role == RoleKind::Leader && report.status.term > base.status.term);
         match newer {
             Some(newer) => base = newer.clone(),
-            None => return Ok(full_view(operator, &first, &base, &reports).await),
+            None => return Ok(view_with_lag_warnings(operator, &first, &base, &reports).await),
         }
     }
     let reports = query_all_members(operator, &base).await;
-    Ok(full_view(operator, &first, &base, &reports).await)
+    Ok(view_with_lag_warnings(operator, &first, &base, &reports).await)
 }
 
-async fn full_view(
-    operator: &Operator,
+async fn view_with_lag_warnings(
+    operator: &ClusterAdminClient,
     first: &StatusReport,
     base: &StatusReport,
-    reports: &Reports,
-) -> View {
-    let mut view = view(first, base, reports);
+    reports: &MemberReports,
+) -> ClusterView {
+    let mut view = build_cluster_view(first, base, reports);
     let behind = reports
         .iter()
         .filter_map(|(member, report)| report.as_ref().ok().map(|report| (member, report)))
@@ -139,7 +139,7 @@ async fn full_view(
 /// is only given if it has not applied within [`CATCH_UP_TIMEOUT`] what was committed at the first query, and its
 /// distance to the leader has not decreased.
 async fn lag_warning(
-    operator: &Operator,
+    operator: &ClusterAdminClient,
     leader: &StatusReport,
     member: &Member,
     before: &StatusReport,
@@ -172,7 +172,10 @@ async fn lag_warning(
 }
 
 /// If no leader can be elected, explains this and what to do. `None` if there is a leader or the nodes could elect one.
-pub(super) async fn lost_majority(operator: &Operator, first: &StatusReport) -> Option<String> {
+pub(super) async fn lost_majority_advice(
+    operator: &ClusterAdminClient,
+    first: &StatusReport,
+) -> Option<String> {
     let base = prefer_leader_status(operator, first.clone()).await;
     if base.status.role == RoleKind::Leader {
         return None;
@@ -180,12 +183,12 @@ pub(super) async fn lost_majority(operator: &Operator, first: &StatusReport) -> 
     let reports = query_all_members(operator, &base).await;
     let leads = |report: &StatusReport| report.status.role == RoleKind::Leader;
     let has_leader = reports.iter().any(|(_, report)| report.as_ref().is_ok_and(leads));
-    let sentences = (!has_leader).then(|| advice::without_leader(&base, &reports))?;
+    let sentences = (!has_leader).then(|| advice::no_leader_advice(&base, &reports))?;
     (!sentences.is_empty()).then(|| sentences.join("; "))
 }
 
-async fn prefer_leader_status(operator: &Operator, report: StatusReport) -> StatusReport {
-    let leader = match leader_of(&report) {
+async fn prefer_leader_status(operator: &ClusterAdminClient, report: StatusReport) -> StatusReport {
+    let leader = match reported_leader(&report) {
         Some(leader) if leader.id != report.identity.node_id => leader,
         _ => return report,
     };
@@ -198,9 +201,9 @@ async fn prefer_leader_status(operator: &Operator, report: StatusReport) -> Stat
     }
 }
 
-pub(super) type Reports = Vec<(Member, Result<StatusReport, StatusError>)>;
+pub(super) type MemberReports = Vec<(Member, Result<StatusReport, StatusError>)>;
 
-async fn query_all_members(operator: &Operator, base: &StatusReport) -> Reports {
+async fn query_all_members(operator: &ClusterAdminClient, base: &StatusReport) -> MemberReports {
     let mut asking = JoinSet::new();
     for member in base.status.configuration.members.values() {
         let (operator, member, target) = (operator.clone(), member.clone(), exact_target(base, member.id));
@@ -219,7 +222,11 @@ async fn query_all_members(operator: &Operator, base: &StatusReport) -> Reports 
 }
 
 /// Combines the responses. `first` is the node queried first, `base` the one whose membership is used.
-pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports) -> View {
+pub(super) fn build_cluster_view(
+    first: &StatusReport,
+    base: &StatusReport,
+    reports: &MemberReports,
+) -> ClusterView {
     let status = &base.status;
     let leads = status.role == RoleKind::Leader;
     let divergences = divergences(reports);
@@ -235,14 +242,14 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
     let cause = if leads {
         Vec::new()
     } else {
-        advice::without_leader(base, reports)
+        advice::no_leader_advice(base, reports)
     };
     let is_explained = !cause.is_empty();
     if !leads {
-        attention.push(advice::membership_source_note(base, is_explained));
+        attention.push(advice::membership_source_message(base, is_explained));
     }
     attention.extend(cause);
-    if !is_listed(&status.configuration, first) {
+    if !is_in_configuration(&status.configuration, first) {
         let id = first.identity.node_id;
         attention.push(format!(
             "node {id}, which was contacted first, is not (or no longer) a member of this cluster; stop it, or empty \
@@ -254,7 +261,7 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
         members
             .iter()
             .zip(reports)
-            .filter_map(|(member, (_, report))| advice::for_member(member, report, leads, is_explained)),
+            .filter_map(|(member, (_, report))| advice::member_advice(member, report, leads, is_explained)),
     );
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     for warning in heard().flat_map(|report| &report.warnings) {
@@ -272,7 +279,7 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
         .cloned()
         .chain(lost_node_notice(&shares))
         .collect();
-    View {
+    ClusterView {
         cluster: base
             .identity
             .cluster_id
@@ -290,7 +297,7 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
 /// Returns the data divergences reported by the members, deduplicated: one per member, and separately one for a
 /// divergence from a majority. If reports differ, the one that covers the most nodes is used, since a member that has
 /// just started knows less than the others.
-fn divergences(reports: &Reports) -> BTreeMap<(NodeId, bool), Divergence> {
+fn divergences(reports: &MemberReports) -> BTreeMap<(NodeId, bool), Divergence> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let mut all = BTreeMap::new();
     for found in heard.flat_map(|report| &report.divergences) {
@@ -315,8 +322,8 @@ fn divergences(reports: &Reports) -> BTreeMap<(NodeId, bool), Divergence> {
     all
 }
 
-fn is_listed(configuration: &Configuration, report: &StatusReport) -> bool {
-    configuration.incarnation_of(report.identity.node_id) == Some(report.identity.incarnation)
+fn is_in_configuration(configuration: &Configuration, report: &StatusReport) -> bool {
+    configuration.member_incarnation(report.identity.node_id) == Some(report.identity.incarnation)
 }
 
 fn member_view(
@@ -349,7 +356,7 @@ fn member_view(
         space: space.map(space_name),
         in_snapshot,
         feature_level: heard.map(|report| report.identity.feature_level),
-        state: state(report, seen, in_snapshot, differs),
+        state: member_state_summary(report, seen, in_snapshot, differs),
         replica_state: heard.and_then(|report| report.replica_state),
         quarantined_logs: heard
             .iter()
@@ -376,16 +383,16 @@ fn role(configuration: &Configuration, id: NodeId, own: Option<RoleKind>) -> &'s
     }
 }
 
-fn space_name(space: Space) -> &'static str {
+fn space_name(space: DiskSpaceLevel) -> &'static str {
     match space {
-        Space::Ample => "ample",
-        Space::Low => "low",
-        Space::Critical => "critical",
+        DiskSpaceLevel::Ample => "ample",
+        DiskSpaceLevel::Low => "low",
+        DiskSpaceLevel::Critical => "critical",
     }
 }
 
 /// Describes the most serious problem of the member.
-fn state(
+fn member_state_summary(
     report: &Result<StatusReport, StatusError>,
     seen: Option<&PeerStatus>,
     in_snapshot: bool,
@@ -408,8 +415,8 @@ fn state(
         return "differs from the majority".to_owned();
     }
     let problem = match (report.space, report.status.leader) {
-        (Space::Critical, _) => Some("disk full"),
-        (Space::Low, _) => Some("low on space"),
+        (DiskSpaceLevel::Critical, _) => Some("disk full"),
+        (DiskSpaceLevel::Low, _) => Some("low on space"),
         _ if in_snapshot => Some("takes a snapshot"),
         (_, None) => Some("knows no leader"),
         (_, Some(_)) => None,
@@ -423,14 +430,14 @@ fn state(
     }
 }
 
-impl View {
+impl ClusterView {
     /// Returns whether there is a leader and no problem.
     pub fn is_healthy(&self) -> bool {
         self.leader.is_some() && self.attention.is_empty()
     }
 }
 
-impl fmt::Display for View {
+impl fmt::Display for ClusterView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let leader = self
             .leader
@@ -446,12 +453,12 @@ impl fmt::Display for View {
             self.cluster, self.term, self.committed
         )?;
         let rows: Vec<_> = self.members.iter().map(MemberView::row).collect();
-        f.write_str(&table_of(TABLE_HEADER, &rows, |row| {
+        f.write_str(&format_table(TABLE_HEADER, &rows, |row| {
             row.each_ref().map(String::as_str)
         }))?;
         let uses = self.members.iter().filter_map(MemberView::limit_usage_line);
         let lines: Vec<String> = uses
-            .chain(self.members.iter().filter_map(MemberView::dns))
+            .chain(self.members.iter().filter_map(MemberView::dns_line))
             .collect();
         if !lines.is_empty() {
             writeln!(f, "\n{}", lines.join("\n"))?;
@@ -490,7 +497,7 @@ impl MemberView {
         (!shares.is_empty()).then(|| format!("node {} resource usage: {}", self.id, shares.join(", ")))
     }
 
-    fn dns(&self) -> Option<String> {
+    fn dns_line(&self) -> Option<String> {
         Some(format!("node {} serves DNS: {}", self.id, self.dns.as_ref()?))
     }
 

@@ -32,7 +32,7 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Client for cluster administration RPCs. Contains the cluster token and the seed addresses.
 #[derive(Clone, Debug)]
-pub(super) struct Operator {
+pub(super) struct ClusterAdminClient {
     credentials: Credentials,
     /// Addresses of members from the command line or the settings, in the order in which they are tried.
     doors: Vec<String>,
@@ -51,10 +51,10 @@ pub(super) enum LeaderResponse {
     },
 }
 
-impl Operator {
-    pub(super) fn new(token: ClusterToken, doors: Vec<String>) -> Operator {
+impl ClusterAdminClient {
+    pub(super) fn new(token: ClusterToken, doors: Vec<String>) -> ClusterAdminClient {
         let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
-        Operator { credentials, doors }
+        ClusterAdminClient { credentials, doors }
     }
 
     /// Sends an RPC to the node at `address`.
@@ -131,7 +131,7 @@ impl Operator {
             {
                 Ok(CallReply::Done(_)) => return Ok(LeaderResponse::Done),
                 Ok(CallReply::Refused(refused)) => match &refused.why {
-                    CallRejectionReason::NotLeader(Some(leader)) => search.redirect_to(leader),
+                    CallRejectionReason::NotLeader(Some(leader)) => search.follow_redirect(leader),
                     CallRejectionReason::NotLeader(None) => search.record_error(refused.sentence),
                     CallRejectionReason::Unavailable => {
                         // This case includes changes whose result is unknown to the leader.
@@ -151,7 +151,7 @@ impl Operator {
                 }
             }
             if clock::now() >= deadline {
-                return Err(search.give_up(maybe_done));
+                return Err(search.timeout_failure(maybe_done));
             }
             if search.hint.is_none() && !search.has_met {
                 self.learn_members(&mut search).await;
@@ -160,7 +160,7 @@ impl Operator {
     }
 
     /// Waits until the leader's status satisfies `is_it`, and returns it.
-    pub(super) async fn wait_for(
+    pub(super) async fn wait_for_leader_status(
         &self,
         what: &str,
         is_it: impl Fn(&StatusReport) -> bool,
@@ -172,8 +172,10 @@ impl Operator {
             match self.status(&address, ExpectedPeer::default()).await {
                 Ok(report) => {
                     search.add_members(&report);
-                    match leader_of(&report) {
-                        Some(leader) if leader.id != report.identity.node_id => search.redirect_to(leader),
+                    match reported_leader(&report) {
+                        Some(leader) if leader.id != report.identity.node_id => {
+                            search.follow_redirect(leader)
+                        }
                         Some(_) if is_it(&report) => return Ok(report),
                         Some(_) => search.retry_same_address(address).await,
                         None => search.record_error("no leader is known".to_owned()),
@@ -218,12 +220,12 @@ struct LeaderSearch {
     has_met: bool,
 }
 
-const HOPS_MAX: usize = 3;
+const REDIRECTS_MAX: usize = 3;
 
 impl LeaderSearch {
-    fn new(doors: &[String]) -> LeaderSearch {
+    fn new(servers: &[String]) -> LeaderSearch {
         LeaderSearch {
-            known: doors.to_vec(),
+            known: servers.to_vec(),
             turn: 0,
             hint: None,
             hops: 0,
@@ -235,7 +237,7 @@ impl LeaderSearch {
     /// The next address. Pauses first, except for the first address and for one reported to be the leader's.
     async fn next(&mut self) -> String {
         if let Some(hint) = self.hint.take()
-            && self.hops < HOPS_MAX
+            && self.hops < REDIRECTS_MAX
         {
             self.hops += 1;
             return hint;
@@ -249,7 +251,7 @@ impl LeaderSearch {
         self.known.get(place).cloned().unwrap_or_default()
     }
 
-    fn redirect_to(&mut self, leader: &Member) {
+    fn follow_redirect(&mut self, leader: &Member) {
         self.last_obstacle = format!(
             "node {} at {} is reported to be the leader",
             leader.id, leader.address
@@ -278,7 +280,7 @@ impl LeaderSearch {
         self.last_obstacle = obstacle;
     }
 
-    fn give_up(self, maybe_done: bool) -> Failure {
+    fn timeout_failure(self, maybe_done: bool) -> Failure {
         let obstacle = self.last_obstacle;
         let within = OPERATION_TIMEOUT.as_secs();
         if maybe_done {
@@ -296,7 +298,7 @@ impl LeaderSearch {
 }
 
 /// The leader according to this status.
-pub(super) fn leader_of(report: &StatusReport) -> Option<&Member> {
+pub(super) fn reported_leader(report: &StatusReport) -> Option<&Member> {
     let leader = report.status.leader?;
     report.status.configuration.members.get(&leader)
 }

@@ -52,7 +52,7 @@ impl StatusErrorKind {
         }
     }
 
-    fn of(error: &CallError) -> StatusErrorKind {
+    fn from_call_error(error: &CallError) -> StatusErrorKind {
         let error = match error {
             CallError::Dial(error) => error,
             CallError::Answer(_) => return StatusErrorKind::Version,
@@ -96,7 +96,7 @@ impl StatusErrorKind {
 impl From<CallError> for StatusError {
     fn from(error: CallError) -> StatusError {
         StatusError {
-            kind: StatusErrorKind::of(&error),
+            kind: StatusErrorKind::from_call_error(&error),
             sentence: with_causes(&error),
         }
     }

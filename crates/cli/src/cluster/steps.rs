@@ -3,8 +3,8 @@
 use raft::{Change, Member, NodeId, Refusal, RoleKind};
 
 use super::Failure;
-use super::report::lost_majority;
-use super::rpc::{LeaderResponse, Operator, leader_of};
+use super::report::lost_majority_advice;
+use super::rpc::{ClusterAdminClient, LeaderResponse, reported_leader};
 use domain::model::address;
 use engine::cluster::{Call, CallRejection, CallRejectionReason, ExpectedPeer, StatusReport};
 
@@ -12,14 +12,14 @@ use engine::cluster::{Call, CallRejection, CallRejectionReason, ExpectedPeer, St
 /// explains how the node can join. Nodes must join by themselves, because only they know their incarnation, which is
 /// chosen when the data directory is created. A member added with a wrong incarnation would be a voter that never
 /// responds.
-pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<String, Failure> {
+pub(super) async fn add(operator: &ClusterAdminClient, id: u64, address: &str) -> Result<String, Failure> {
     let leader = leader_status(operator).await?;
     let Some(known) = leader.status.configuration.members.get(&NodeId(id)) else {
         return Err(Failure::NotDone(
-            how_to_join(operator, &leader, id, address).await,
+            join_instructions(operator, &leader, id, address).await,
         ));
     };
-    if address::same(&known.address, address) {
+    if address::same_host_and_port(&known.address, address) {
         return Ok(format!("node {id} is already a member at {address}"));
     }
     let target = ExpectedPeer {
@@ -47,11 +47,16 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
             "changed the address of node {id} to {address} (was {})",
             known.address
         )),
-        LeaderResponse::Refused { refused, .. } => Err(not_done(&refused)),
+        LeaderResponse::Refused { refused, .. } => Err(rejection_failure(&refused)),
     }
 }
 
-async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, address: &str) -> String {
+async fn join_instructions(
+    operator: &ClusterAdminClient,
+    leader: &StatusReport,
+    id: u64,
+    address: &str,
+) -> String {
     let there = match operator.status(address, ExpectedPeer::default()).await {
         Ok(there) if there.identity.cluster_id == leader.identity.cluster_id => format!(
             "{address} is in use by node {}, which is no longer a member; stop it and empty its data directory \
@@ -64,7 +69,7 @@ async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, addres
         ),
         Err(_) => String::new(),
     };
-    let join = leader_of(leader).map_or("", |leader| leader.address.as_str());
+    let join = reported_leader(leader).map_or("", |leader| leader.address.as_str());
     format!(
         "node {id} is not a member; new nodes join automatically at startup. {there}Start the node with an empty \
          data directory and\n  RNACOS_RAFT_NODE_ID={id}\n  RNACOS_RAFT_NODE_ADDR={address}\n  \
@@ -74,11 +79,11 @@ async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, addres
 }
 
 /// Removes member `id` and waits until the new membership is committed.
-pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failure> {
+pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<String, Failure> {
     let leader = leader_status(operator).await?;
     let id = NodeId(id);
     if !leader.status.configuration.members.contains_key(&id) {
-        let members = ids(&leader);
+        let members = format_member_ids(&leader);
         return Err(Failure::NotDone(format!(
             "node {id} is not a member of this cluster (members: {members}); nothing was changed"
         )));
@@ -95,14 +100,14 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
             refused,
             maybe_done: true,
         } if refused.why == CallRejectionReason::Core(Refusal::UnknownMember(id)) => {}
-        LeaderResponse::Refused { refused, .. } => return Err(not_done(&refused)),
+        LeaderResponse::Refused { refused, .. } => return Err(rejection_failure(&refused)),
     }
     let is_out = |report: &StatusReport| {
         let configuration = &report.status.configuration;
         !configuration.members.contains_key(&id) && !configuration.is_joint()
     };
     let out = operator
-        .wait_for(
+        .wait_for_leader_status(
             "the membership change started, but its completion could not be confirmed",
             is_out,
         )
@@ -112,7 +117,7 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
     let end = out.status.last;
     let is_committed = |report: &StatusReport| is_out(report) && report.status.committed >= end;
     let after = operator
-        .wait_for(
+        .wait_for_leader_status(
             "the membership change was accepted, but its commit could not be confirmed",
             is_committed,
         )
@@ -120,13 +125,13 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
     Ok(format!(
         "removed node {id} from the cluster (members: {}; leader: node {}). Stop node {id} if it is still running; \
          it can rejoin only with an empty data directory",
-        ids(&after),
+        format_member_ids(&after),
         after.identity.node_id
     ))
 }
 
 /// Transfers leadership and reports the new leader.
-pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<String, Failure> {
+pub(super) async fn transfer(operator: &ClusterAdminClient, id: Option<u64>) -> Result<String, Failure> {
     let before = leader_status(operator).await?;
     let (from, term) = (before.identity.node_id, before.status.term);
     let to = id.map(NodeId);
@@ -135,10 +140,10 @@ pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<Str
     }
     match operator.call_leader(&Call::Transfer(to)).await? {
         LeaderResponse::Done => {}
-        LeaderResponse::Refused { refused, .. } => return Err(not_done(&refused)),
+        LeaderResponse::Refused { refused, .. } => return Err(rejection_failure(&refused)),
     }
     let after = operator
-        .wait_for("the leader stepped down, but no new leader was found", |report| {
+        .wait_for_leader_status("the leader stepped down, but no new leader was found", |report| {
             report.status.term > term
         })
         .await?;
@@ -155,17 +160,17 @@ pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<Str
 }
 
 /// The status of the leader.
-async fn leader_status(operator: &Operator) -> Result<StatusReport, Failure> {
+async fn leader_status(operator: &ClusterAdminClient) -> Result<StatusReport, Failure> {
     // Fails immediately with a suitable message if no member responds.
     let first = operator.first_status().await?;
     if first.status.role == RoleKind::Leader {
         return Ok(first);
     }
-    if let Some(sentence) = lost_majority(operator, &first).await {
+    if let Some(sentence) = lost_majority_advice(operator, &first).await {
         return Err(Failure::NotDone(format!("nothing was changed: {sentence}")));
     }
     match operator
-        .wait_for("no leader was found", |report| {
+        .wait_for_leader_status("no leader was found", |report| {
             report.status.role == RoleKind::Leader
         })
         .await
@@ -179,11 +184,11 @@ async fn leader_status(operator: &Operator) -> Result<StatusReport, Failure> {
     }
 }
 
-fn not_done(refused: &CallRejection) -> Failure {
+fn rejection_failure(refused: &CallRejection) -> Failure {
     Failure::NotDone(format!("{}; nothing was changed", refused.sentence))
 }
 
-fn ids(report: &StatusReport) -> String {
+fn format_member_ids(report: &StatusReport) -> String {
     let members = report.status.configuration.members.keys();
     members.map(|id| id.0.to_string()).collect::<Vec<_>>().join(", ")
 }

@@ -3,19 +3,20 @@
 use std::collections::BTreeMap;
 
 use raft::{
-    Boot, Configuration, Incarnation, Index, Member, NodeId, PeerStatus, RoleKind, Space, Status, Term,
+    Boot, Configuration, DiskSpaceLevel, Incarnation, Index, Member, NodeId, PeerStatus, RoleKind, Status,
+    Term,
 };
 use storage::ClusterId;
 
-use super::report::{Reports, view};
+use super::report::{MemberReports, build_cluster_view};
 use super::status_error::{StatusError, StatusErrorKind};
-use super::{ClusterOutcome, Failure, exit, to_json};
+use super::{ClusterOutcome, Failure, outcome_exit_code, to_json};
 use engine::cluster::{Divergence, Identity, StatusReport};
 
 #[test]
 fn healthy_cluster_prints_only_table() {
     let leader = report(1, RoleKind::Leader);
-    let view = view(
+    let view = build_cluster_view(
         &leader,
         &leader,
         &successful_reports([
@@ -36,7 +37,10 @@ ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 3   node-3:9848  follower  7     41    40         37       3    ok     ok
 "
     );
-    assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 0);
+    assert_eq!(
+        outcome_exit_code(&Ok(ClusterOutcome::View(Box::new(view)))) as u8,
+        0
+    );
 }
 
 #[test]
@@ -51,7 +55,7 @@ fn problems_are_reported_with_advice() {
         in_snapshot: true,
         active: true,
         suspect: false,
-        space: Space::Low,
+        space: DiskSpaceLevel::Low,
     }];
     let mut suspect = report(2, RoleKind::Follower);
     suspect.status.suspicion = Some(Boot(4));
@@ -63,7 +67,7 @@ fn problems_are_reported_with_advice() {
             "node-3:9848 cannot be reached: refused",
         )),
     ));
-    let view = view(&leader, &leader, &reports);
+    let view = build_cluster_view(&leader, &leader, &reports);
     assert_eq!(
         view.to_string(),
         "\
@@ -80,7 +84,10 @@ if that does not happen, run `rnacos recover inspect` on that node
 remove 3`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member
 "
     );
-    assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 4);
+    assert_eq!(
+        outcome_exit_code(&Ok(ClusterOutcome::View(Box::new(view)))) as u8,
+        4
+    );
 }
 
 #[test]
@@ -89,7 +96,7 @@ fn removed_node_and_missing_leader_are_reported() {
     base.status.leader = None;
     let mut removed = report(4, RoleKind::PreCandidate);
     removed.status.leader = None;
-    let view = view(&removed, &base, &successful_reports([base.clone()]));
+    let view = build_cluster_view(&removed, &base, &successful_reports([base.clone()]));
     assert_eq!(view.leader, None);
     assert!(!view.is_healthy());
     let text = view.to_string();
@@ -108,7 +115,7 @@ fn lost_majority_prints_recovery_steps() {
     let mut reports = successful_reports([base.clone()]);
     let silent = || Err(status_error(StatusErrorKind::Silent, "refused"));
     reports.extend([(member(2), silent()), (member(3), silent())]);
-    let text = view(&base, &base, &reports).to_string();
+    let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("(missing: node 2, 3)"), "{text}");
     assert!(text.contains("on node 1, which has the most"), "{text}");
     assert!(text.contains("recover force-single"), "{text}");
@@ -116,7 +123,7 @@ fn lost_majority_prints_recovery_steps() {
     // The other nodes have continued without this one, so the advice must not turn it into a second cluster.
     base.left_behind = Some("node 3 has left".to_owned());
     *reports.first_mut().expect("node 1") = (member(1), Ok(base.clone()));
-    let text = view(&base, &base, &reports).to_string();
+    let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("abandoned: node 3 has left"), "{text}");
     assert!(!text.contains("force-single"), "{text}");
 }
@@ -135,7 +142,7 @@ fn rejecting_node_is_not_reported_as_unresponsive() {
     ] {
         let mut reports = successful_reports([odd.clone()]);
         reports.extend([1, 3].map(|id| (member(id), Err(status_error(kind, "no")))));
-        let text = view(&odd, &odd, &reports).to_string();
+        let text = build_cluster_view(&odd, &odd, &reports).to_string();
         assert!(text.contains("node 1, 3"), "{text}");
         assert!(text.contains(setting), "{text}");
         assert!(text.contains("--at node-1:9848"), "{text}");
@@ -146,7 +153,7 @@ fn rejecting_node_is_not_reported_as_unresponsive() {
     let leader = report(1, RoleKind::Leader);
     let mut reports = successful_reports([leader.clone(), report(3, RoleKind::Follower)]);
     reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
-    let text = view(&leader, &leader, &reports).to_string();
+    let text = build_cluster_view(&leader, &leader, &reports).to_string();
     assert!(text.contains("refuses: other token"), "{text}");
     assert!(
         text.contains("node 2 is running but has a different cluster token"),
@@ -164,7 +171,7 @@ fn recovery_is_advised_only_if_no_missing_voter_is_reachable() {
     let mut reports = successful_reports([base.clone()]);
     reports.push((member(2), Err(status_error(StatusErrorKind::Token, "no"))));
     reports.push((member(3), Err(status_error(StatusErrorKind::Silent, "refused"))));
-    let text = view(&base, &base, &reports).to_string();
+    let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(text.contains("the same value on all nodes"), "{text}");
     assert!(text.contains("node 3 is not responding"), "{text}");
     assert!(!text.contains("force-single"), "{text}");
@@ -177,7 +184,7 @@ fn leader_reachable_only_by_followers_is_not_reported_lost() {
     let mut reports = successful_reports([base.clone()]);
     let silent = || Err(status_error(StatusErrorKind::Silent, "no route"));
     reports.extend([(member(1), silent()), (member(3), silent())]);
-    let text = view(&base, &base, &reports).to_string();
+    let text = build_cluster_view(&base, &base, &reports).to_string();
     assert!(
         text.contains("node 1 is the leader but did not respond to this command"),
         "{text}"
@@ -201,7 +208,7 @@ fn suspect_majority_is_reported_as_one_problem() {
     reports[1].status.suspicion = Some(Boot(4));
     let base = reports[2].clone();
     let mut reports = successful_reports(reports);
-    let attention = view(&base, &base, &reports).attention;
+    let attention = build_cluster_view(&base, &base, &reports).attention;
     assert_eq!(attention.len(), 2, "{attention:?}");
     let step = &attention[1];
     assert!(
@@ -218,7 +225,7 @@ fn suspect_majority_is_reported_as_one_problem() {
     let mut base = report(1, RoleKind::Follower);
     (base.status.leader, base.status.suspicion) = (None, Some(Boot(4)));
     reports[2].1 = Err(status_error(StatusErrorKind::Silent, "refused"));
-    let attention = view(&base, &base, &reports).attention;
+    let attention = build_cluster_view(&base, &base, &reports).attention;
     assert!(
         attention[1].contains("Start node 3 with its existing data"),
         "{attention:?}"
@@ -233,12 +240,12 @@ fn json_output_and_exit_code_match_outcome() {
         (Err(Failure::Unknown("perhaps".to_owned())), "unknown", 3),
     ];
     for (answer, outcome, code) in cases {
-        assert_eq!(exit(&answer) as u8, code);
+        assert_eq!(outcome_exit_code(&answer) as u8, code);
         let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
         assert_eq!(json["outcome"], outcome);
     }
     let leader = report(1, RoleKind::Leader);
-    let answer = Ok(ClusterOutcome::View(Box::new(view(
+    let answer = Ok(ClusterOutcome::View(Box::new(build_cluster_view(
         &leader,
         &leader,
         &successful_reports([leader.clone()]),
@@ -258,7 +265,7 @@ fn notices_are_shown_without_affecting_health() {
     ];
     let mut follower = report(2, RoleKind::Follower);
     follower.notices = vec!["the API token ci ends".to_owned()];
-    let shown = view(&leader, &leader, &successful_reports([leader.clone(), follower]));
+    let shown = build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower]));
     assert!(shown.is_healthy());
     let text = shown.to_string();
     assert!(
@@ -266,7 +273,7 @@ fn notices_are_shown_without_affecting_health() {
         "{text}"
     );
     let answer = Ok(ClusterOutcome::View(Box::new(shown)));
-    assert_eq!(exit(&answer) as u8, 0);
+    assert_eq!(outcome_exit_code(&answer) as u8, 0);
     let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
     assert_eq!(json["notices"][1], "the API token ci ends");
 }
@@ -280,7 +287,7 @@ fn limit_usage_and_failure_headroom_are_shown() {
         LimitUsage::new(LimitUsage::CONNECTIONS, 70, 100),
     ];
     follower.shares = vec![LimitUsage::new(LimitUsage::CONNECTIONS, 40, 100)];
-    let shown = view(&leader, &leader, &successful_reports([leader.clone(), follower]));
+    let shown = build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower]));
     assert!(shown.is_healthy());
     let text = shown.to_string();
     let expected = "\n\nnode 1 resource usage: memory 25 %, connections 70 %\nnode 2 resource usage: connections 40 %\n\n\
@@ -292,7 +299,8 @@ fn limit_usage_and_failure_headroom_are_shown() {
 fn dns_line_is_shown_for_members_with_dns_port() {
     let (leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
     follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
-    let text = view(&leader, &leader, &successful_reports([leader.clone(), follower])).to_string();
+    let text =
+        build_cluster_view(&leader, &leader, &successful_reports([leader.clone(), follower])).to_string();
     let expected = "\n\nnode 2 serves DNS: *.nacos at 10.0.0.2:5353, for namespace public\n";
     assert!(text.ends_with(expected), "{text}");
 }
@@ -302,7 +310,7 @@ fn status_error(kind: StatusErrorKind, sentence: &str) -> StatusError {
     StatusError { kind, sentence }
 }
 
-fn successful_reports<const N: usize>(reports: [StatusReport; N]) -> Reports {
+fn successful_reports<const N: usize>(reports: [StatusReport; N]) -> MemberReports {
     reports
         .map(|report| (member(report.identity.node_id.0), Ok(report)))
         .into()
@@ -331,7 +339,7 @@ fn divergence_is_reported_once_with_diverged_member() {
     reports[1].divergences = vec![found(1, &[2], false)];
     reports[2].divergences = vec![found(2, &[3], true)];
     let leader = reports[0].clone();
-    let view = view(&leader, &leader, &successful_reports(reports));
+    let view = build_cluster_view(&leader, &leader, &successful_reports(reports));
     assert_eq!(
         view.attention,
         [
@@ -345,7 +353,10 @@ fn divergence_is_reported_once_with_diverged_member() {
         (view.members[0].differs_since, view.members[1].differs_since),
         (None, Some(30))
     );
-    assert_eq!(exit(&Ok(ClusterOutcome::View(Box::new(view)))) as u8, 4);
+    assert_eq!(
+        outcome_exit_code(&Ok(ClusterOutcome::View(Box::new(view)))) as u8,
+        4
+    );
 }
 
 fn member(id: u64) -> Member {
@@ -383,7 +394,7 @@ fn report(id: u64, role: RoleKind) -> StatusReport {
             },
             ..Status::default()
         },
-        space: Space::Ample,
+        space: DiskSpaceLevel::Ample,
         failure: None,
         warnings: Vec::new(),
         notices: Vec::new(),

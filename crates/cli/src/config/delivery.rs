@@ -39,7 +39,9 @@ pub(super) async fn list(mut context: Context, name: &ConfigName) -> CommandResu
         all => (rows.len() < all).then(|| format!("showing {} of {all} listeners", rows.len())),
     };
     let output = Output::table(context.json, &found, ["ADDRESS", "CONNECTION", "VERSION"], &rows);
-    Ok(output.with_note(note).not_done_if(is_missing && rows.is_empty()))
+    Ok(output
+        .with_stderr_message(note)
+        .with_failure_exit_code(is_missing && rows.is_empty()))
 }
 
 /// Waits until every listener has the content, and lists those that do not get it in time. `before` are the listeners
@@ -63,7 +65,9 @@ pub(super) async fn wait(
         let has_all = late.is_empty() && now.silent.is_empty() && is_applied;
         if has_all || clock::now() >= until {
             drop(progress);
-            return Ok(Output::done(context.json, delivery_summary(&now, &late)).not_done_if(!has_all));
+            return Ok(
+                Output::success(context.json, delivery_summary(&now, &late)).with_failure_exit_code(!has_all)
+            );
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -72,7 +76,7 @@ pub(super) async fn wait(
 /// The clients that do not have the newest version, including those that no longer listen.
 fn outdated_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
     let old = now.clients.iter().filter(|client| !client.is_current);
-    let mut late: Vec<_> = old.map(name).collect();
+    let mut late: Vec<_> = old.map(listener_label).collect();
     if before.clients.len() == before.listening && now.clients.len() == now.listening {
         late.extend(departed_listeners(before, now));
     }
@@ -96,13 +100,13 @@ fn departed_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
     for client in same.into_iter().chain(other) {
         match there.get_mut(client.ip.as_str()) {
             Some(left) if *left > 0 => *left -= 1,
-            _ => gone.push(format!("{} (no longer listening)", name(client))),
+            _ => gone.push(format!("{} (no longer listening)", listener_label(client))),
         }
     }
     gone
 }
 
-fn name(client: &Listener) -> String {
+fn listener_label(client: &Listener) -> String {
     if client.id.is_empty() {
         client.ip.clone()
     } else {
@@ -142,7 +146,7 @@ mod tests {
         }
     }
 
-    fn result(before: &[(&str, &str, bool)], now: &[(&str, &str, bool)]) -> String {
+    fn summarize_delivery(before: &[(&str, &str, bool)], now: &[(&str, &str, bool)]) -> String {
         let (before, now) = (listeners(before), listeners(now));
         delivery_summary(&now, &outdated_listeners(&before, &now))
     }
@@ -151,25 +155,28 @@ mod tests {
     fn clients_sharing_address_are_counted_separately() {
         let before = [("a", "1", true), ("a", "2", true), ("a", "", true)];
         assert_eq!(
-            result(&before, &[("a", "1", false), ("a", "2", true), ("a", "", true)]),
+            summarize_delivery(&before, &[("a", "1", false), ("a", "2", true), ("a", "", true)]),
             "listeners with the new version: 2 of 3; pending: a (connection 1)"
         );
-        assert_eq!(result(&before, &before), "listeners with the new version: 3 of 3");
+        assert_eq!(
+            summarize_delivery(&before, &before),
+            "listeners with the new version: 3 of 3"
+        );
     }
 
     #[test]
     fn departed_listener_is_reported_but_reconnected_is_not() {
         let before = [("a", "1", true), ("a", "2", true), ("b", "", true)];
         assert_eq!(
-            result(&before, &[("a", "1", true), ("b", "", true)]),
+            summarize_delivery(&before, &[("a", "1", true), ("b", "", true)]),
             "listeners with the new version: 2 of 3; pending: a (connection 2) (no longer listening)"
         );
         assert_eq!(
-            result(&before, &[("a", "1", true), ("a", "7", true), ("b", "", true)]),
+            summarize_delivery(&before, &[("a", "1", true), ("a", "7", true), ("b", "", true)]),
             "listeners with the new version: 3 of 3"
         );
         assert_eq!(
-            result(&before, &[("a", "1", true), ("a", "2", true)]),
+            summarize_delivery(&before, &[("a", "1", true), ("a", "2", true)]),
             "listeners with the new version: 2 of 3; pending: b (no longer listening)"
         );
     }
@@ -177,7 +184,7 @@ mod tests {
     #[test]
     fn new_listener_is_counted() {
         assert_eq!(
-            result(&[], &[("a", "1", false)]),
+            summarize_delivery(&[], &[("a", "1", false)]),
             "listeners with the new version: 0 of 1; pending: a (connection 1)"
         );
     }

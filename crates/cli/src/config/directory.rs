@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use self::metadata::MetadataFile;
 use crate::arguments::config::{DirectoryOptions, Excluded};
 use crate::arguments::server::Server;
-use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
+use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_messages};
 use crate::config::text_file::{decode, read_config};
-use crate::config::tree::{CaseInsensitiveNames, ConfigFile, Tree, is_file_name, write_file};
+use crate::config::tree::{CaseInsensitiveNames, ConfigFile, Tree, is_valid_file_name, write_file};
 use crate::confirm::{Confirmer, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Exit, Failure, Output};
@@ -59,7 +59,9 @@ pub(super) async fn push(
             ));
         }
         let listed = list.get(&format!("{group}/{data_id}")).cloned();
-        let attributes = listed.as_ref().map(|listed| attributes_of(&listed.attributes));
+        let attributes = listed
+            .as_ref()
+            .map(|listed| attributes_from_metadata(&listed.attributes));
         // An unpacked export uses different file names for configs whose names have a special meaning in a path.
         let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
         wanted.push(DesiredConfig {
@@ -82,7 +84,7 @@ pub(super) async fn push(
         route,
         yes: options.yes,
     };
-    publish_with_notes(context, &options.namespace, wanted, how, &notes.concat()).await
+    publish_with_messages(context, &options.namespace, wanted, how, &notes.concat()).await
 }
 
 /// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
@@ -118,7 +120,7 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
 
 /// Returns the attributes recorded in the metadata file. Metadata from other servers never includes an encrypted data
 /// key, so it is unknown whether the config has one.
-fn attributes_of(listed: &model::Attributes) -> Attributes {
+fn attributes_from_metadata(listed: &model::Attributes) -> Attributes {
     let mut attributes = Attributes::from(listed);
     attributes.encrypted_data_key = attributes.encrypted_data_key.filter(|key| !key.is_empty());
     attributes
@@ -147,7 +149,7 @@ fn check_safe_to_prune(dir: &Path, tree: &Tree) -> Result<(), Failure> {
 }
 
 /// Group and Data ID.
-type Name = (String, String);
+type GroupAndDataId = (String, String);
 
 /// The result of a pull so far.
 struct PullProgress {
@@ -163,10 +165,14 @@ struct PullProgress {
 
 impl PullProgress {
     /// Whether this config can be stored in the directory. If not, the reason is added to the report.
-    fn can_store(&mut self, (group, data_id): &Name) -> bool {
-        let why = if !is_file_name(group) || !is_file_name(data_id) {
+    fn can_store_config(&mut self, (group, data_id): &GroupAndDataId) -> bool {
+        let why = if !is_valid_file_name(group) || !is_valid_file_name(data_id) {
             "not a valid file name; use --exclude to skip this config".to_owned()
-        } else if let Some(other) = self.spellings.as_mut().and_then(|it| it.take(group, data_id)) {
+        } else if let Some(other) = self
+            .spellings
+            .as_mut()
+            .and_then(|it| it.reserve_names(group, data_id))
+        {
             format!("not written: its file name collides with {other} on this file system")
         } else {
             return true;
@@ -180,13 +186,13 @@ impl PullProgress {
 pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOptions) -> CommandResult {
     let there = context.client.configs_with_attributes(&options.namespace).await?;
     if there.is_empty() {
-        check_empty(&mut context, options).await?;
+        check_namespace_exists(&mut context, options).await?;
     }
     let list = MetadataFile::read(dir)?;
     let names = there
         .iter()
         .map(|it| (it.group.to_string(), it.data_id.to_string()));
-    let names: BTreeSet<Name> = names.collect();
+    let names: BTreeSet<GroupAndDataId> = names.collect();
     let gone = if options.prune {
         files_to_prune(&mut context, dir, options, &names).await?
     } else {
@@ -198,7 +204,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     }
     let mut pulled = PullProgress {
         list,
-        spellings: CaseInsensitiveNames::of(dir)?,
+        spellings: CaseInsensitiveNames::from_dir(dir)?,
         report: String::new(),
         written: 0,
         equal: 0,
@@ -210,7 +216,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         .into_iter()
         .filter(|it| !options.excluded.contains(&it.group, &it.data_id))
     {
-        done = pull_one(&mut context, dir, options, one, &mut pulled).await;
+        done = pull_config(&mut context, dir, options, one, &mut pulled).await;
         if done.is_err() {
             break;
         }
@@ -235,11 +241,11 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         gone.len(),
         pulled.equal
     ));
-    Ok(Output::done(context.json, pulled.report).not_done_if(pulled.is_partial))
+    Ok(Output::success(context.json, pulled.report).with_failure_exit_code(pulled.is_partial))
 }
 
 /// Fails if the namespace does not exist, so that it is not mistaken for an empty one.
-async fn check_empty(context: &mut Context, options: &DirectoryOptions) -> Result<(), Failure> {
+async fn check_namespace_exists(context: &mut Context, options: &DirectoryOptions) -> Result<(), Failure> {
     let namespace = &options.namespace;
     if !namespace_exists(context, namespace).await? {
         return Err(Failure::NotDone(format!(
@@ -255,7 +261,7 @@ async fn check_empty(context: &mut Context, options: &DirectoryOptions) -> Resul
 }
 
 /// Writes one config, unless the directory is already up to date.
-async fn pull_one(
+async fn pull_config(
     context: &mut Context,
     dir: &Path,
     options: &DirectoryOptions,
@@ -264,7 +270,7 @@ async fn pull_one(
 ) -> Result<(), Failure> {
     let name = (one.group.to_string(), one.data_id.to_string());
     let shown = format!("{}/{}", one.group, one.data_id);
-    if !pulled.can_store(&name) {
+    if !pulled.can_store_config(&name) {
         return Ok(());
     }
     let path = dir.join(&name.0).join(&name.1);
@@ -330,8 +336,8 @@ async fn files_to_prune(
     context: &mut Context,
     dir: &Path,
     options: &DirectoryOptions,
-    there: &BTreeSet<Name>,
-) -> Result<BTreeMap<Name, PathBuf>, Failure> {
+    there: &BTreeSet<GroupAndDataId>,
+) -> Result<BTreeMap<GroupAndDataId, PathBuf>, Failure> {
     let mut gone = BTreeMap::new();
     if !dir.is_dir() {
         return Ok(gone);

@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
-use crate::config::write::{ChangeOptions, Verb};
+use crate::config::write::{ChangeOptions, ConfigOperation};
 use crate::config::{full_name, key, unified_diff};
 use crate::{CommandResult, Context, Failure, profile, release};
 use client::{ClientError, Condition, Config, NewConfig, ReleaseResult};
-use domain::archive::kind_of;
+use domain::archive::infer_config_type_name;
 use engine::platform;
 
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
 pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
     let mut there = context.client.config(key(name)).await?;
-    let file = TextFile::new(&name.data_id)?;
+    let file = EditorTempFile::new(&name.data_id)?;
     let mut text = content(&there).to_owned();
     let mut has_markers = false;
     loop {
@@ -36,11 +36,11 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
         }
         let merged = publish(&mut context, name, how, &mut there, &mut text).await;
         match merged {
-            Ok(Published::Done(sentence, released)) => {
+            Ok(EditPublishOutcome::Done(sentence, released)) => {
                 file.remove();
                 return Ok(release::output(&context, sentence, &released));
             }
-            Ok(Published::Overlaps(marked)) => {
+            Ok(EditPublishOutcome::Overlaps(marked)) => {
                 text = marked;
                 has_markers = true;
             }
@@ -49,7 +49,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
     }
 }
 
-enum Published {
+enum EditPublishOutcome {
     Done(String, ReleaseResult),
     /// The user and a concurrent writer changed the same lines. The content has both versions between conflict markers.
     Overlaps(String),
@@ -62,11 +62,11 @@ async fn publish(
     how: ChangeOptions<'_>,
     there: &mut Option<Config>,
     text: &mut String,
-) -> Result<Published, Failure> {
+) -> Result<EditPublishOutcome, Failure> {
     let mut was_merged = false;
     loop {
         if text == content(there) {
-            return Ok(Published::Done(
+            return Ok(EditPublishOutcome::Done(
                 format!("{} is unchanged", full_name(name)),
                 ReleaseResult::default(),
             ));
@@ -78,11 +78,11 @@ async fn publish(
         ))?;
         let refusal = match publish_if_unchanged(context, name, how, there.as_ref(), text).await {
             Ok(released) => {
-                let mut sentence = how.outcome_message(name, Verb::Publish, &released);
+                let mut sentence = how.outcome_message(name, ConfigOperation::Publish, &released);
                 if was_merged {
                     sentence.push_str(", merged with a concurrent change");
                 }
-                return Ok(Published::Done(sentence, released));
+                return Ok(EditPublishOutcome::Done(sentence, released));
             }
             Err(Failure::Client(ClientError::Conflict(why))) => why,
             Err(failure) => return Err(failure),
@@ -98,7 +98,7 @@ async fn publish(
                 *text = merged;
                 was_merged = true;
             }
-            Err(marked) => return Ok(Published::Overlaps(marked)),
+            Err(marked) => return Ok(EditPublishOutcome::Overlaps(marked)),
         }
     }
 }
@@ -117,7 +117,7 @@ async fn publish_if_unchanged(
     }
     let mut attributes = now.map(|now| now.attributes).unwrap_or_default();
     if attributes.kind.is_empty() {
-        kind_of(&name.data_id).clone_into(&mut attributes.kind);
+        infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }
     let new = NewConfig {
         content: text,
@@ -137,13 +137,13 @@ fn content(config: &Option<Config>) -> &str {
 
 /// A temporary file with the config content. Its directory is readable only by the user, because configs may contain
 /// passwords.
-struct TextFile {
+struct EditorTempFile {
     folder: PathBuf,
     path: PathBuf,
 }
 
-impl TextFile {
-    fn new(data_id: &str) -> Result<TextFile, Failure> {
+impl EditorTempFile {
+    fn new(data_id: &str) -> Result<EditorTempFile, Failure> {
         let folder = std::env::temp_dir().join(format!("rnacos-edit-{}", std::process::id()));
         storage::platform::private_dir_builder()
             .create(&folder)
@@ -163,7 +163,7 @@ impl TextFile {
             name if platform::is_valid_file_name(name) => folder.join(name),
             name => folder.join(format!("_{}", name.trim_end_matches('.'))),
         };
-        Ok(TextFile { folder, path })
+        Ok(EditorTempFile { folder, path })
     }
 
     fn write(&self, text: &str) -> Result<(), Failure> {

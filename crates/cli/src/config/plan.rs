@@ -7,16 +7,16 @@ mod release;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::arguments::config::Excluded;
-use crate::config::tree::is_file_name;
+use crate::config::tree::is_valid_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{summary, unchecked_dry_run, unsupported_route_error};
+use crate::release::{summary, unchecked_dry_run, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
     ReleaseOptions, ReleaseResult,
 };
 use domain::ai::mcp;
-use domain::archive::kind_of;
+use domain::archive::infer_config_type_name;
 use domain::model::{Md5, Md5Hex, NamespaceId, validate};
 
 /// The desired state of a config.
@@ -122,7 +122,7 @@ impl PublishPlan {
             || context.client.accepts_data_keys().await?;
         let target = NamespaceId::new(namespace);
         for mut one in wanted {
-            if let Some(moved) = mcp::moved(&one.group, &one.content, None, &target) {
+            if let Some(moved) = mcp::relocate_config_content(&one.group, &one.content, None, &target) {
                 (one.content, one.file_md5) = (moved, None);
             }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
@@ -138,8 +138,8 @@ impl PublishPlan {
         }
         if let Some(excluded) = prune {
             let can_be_held = |it: &ListedConfig| {
-                is_file_name(&it.group)
-                    && is_file_name(&it.data_id)
+                is_valid_file_name(&it.group)
+                    && is_valid_file_name(&it.data_id)
                     && !excluded.contains(&it.group, &it.data_id)
             };
             plan.gone = there.into_values().filter(can_be_held).collect();
@@ -165,7 +165,9 @@ impl PublishPlan {
         }
         let has_text = desired.has_same_content(&there);
         let differences = match &there.attributes {
-            Some(known) if has_attributes => desired.attributes.clone().or(known).differences(known),
+            Some(known) if has_attributes => {
+                desired.attributes.clone().with_fallback(known).differences(known)
+            }
             _ => Vec::new(),
         };
         if has_text && differences.is_empty() {
@@ -189,7 +191,7 @@ impl PublishPlan {
         Ok(())
     }
 
-    fn writes(&self) -> usize {
+    fn write_count(&self) -> usize {
         self.new.len() + self.changed.len() + self.gone.len()
     }
 
@@ -211,7 +213,7 @@ impl PublishPlan {
         new.chain(changed).chain(gone).chain(left_out).collect()
     }
 
-    fn counts(&self, namespace: &str) -> String {
+    fn format_counts(&self, namespace: &str) -> String {
         let mut counts = format!(
             "{namespace}: {} new, {} changed, {} deleted, {} unchanged",
             self.new.len(),
@@ -274,12 +276,14 @@ impl PublishPlan {
     /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
     /// config could not be published, because that config may replace a deleted one.
     async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
-        let progress = Progress::new(Some(self.writes() as u64), Unit::Configs);
+        let progress = Progress::new(Some(self.write_count() as u64), Unit::Configs);
         let mut failed = Vec::new();
         let new = self.new.into_iter().map(|it| (it, None));
         let changed = self.changed.into_iter().map(|it| (it.desired, Some(it.there)));
         for (one, there) in new.chain(changed) {
-            if let Err(error) = publish_one(context, namespace, &one, there.as_ref(), message).await {
+            if let Err(error) =
+                publish_planned_config(context, namespace, &one, there.as_ref(), message).await
+            {
                 failed.push(format!("{}: {error}", one.name()));
             }
             progress.step();
@@ -287,7 +291,7 @@ impl PublishPlan {
         let may_delete = failed.is_empty();
         for one in self.gone {
             let done = if may_delete {
-                delete_one(context, namespace, &one).await
+                delete_planned_config(context, namespace, &one).await
             } else {
                 Err(ClientError::Refused(
                     "not deleted because other configs failed to publish".to_owned(),
@@ -309,11 +313,11 @@ pub(crate) async fn publish(
     wanted: Vec<DesiredConfig>,
     how: PlanOptions<'_>,
 ) -> CommandResult {
-    publish_with_notes(context, namespace, wanted, how, "").await
+    publish_with_messages(context, namespace, wanted, how, "").await
 }
 
 /// Like [`publish`], but also shows `notes`, which are messages about the source of the configs.
-pub(crate) async fn publish_with_notes(
+pub(crate) async fn publish_with_messages(
     mut context: Context,
     namespace: &str,
     wanted: Vec<DesiredConfig>,
@@ -321,7 +325,7 @@ pub(crate) async fn publish_with_notes(
     notes: &str,
 ) -> CommandResult {
     let plan = PublishPlan::of(&mut context, namespace, wanted, how.prune).await?;
-    write(context, namespace, plan, how, notes).await
+    execute_plan(context, namespace, plan, how, notes).await
 }
 
 /// The changes that revert a release.
@@ -345,21 +349,21 @@ pub(crate) async fn revert_release(
     let mut plan = PublishPlan::of(&mut context, namespace, back.before, None).await?;
     plan.gone = back.new;
     plan.left_out.extend(back.left_out);
-    if plan.writes() == 0 && plan.left_out.is_empty() {
+    if plan.write_count() == 0 && plan.left_out.is_empty() {
         return Err(Failure::NotDone("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
              restore a version".to_owned()));
     }
-    write(context, namespace, plan, how, "").await
+    execute_plan(context, namespace, plan, how, "").await
 }
 
-async fn write(
+async fn execute_plan(
     mut context: Context,
     namespace: &str,
     plan: PublishPlan,
     how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let (all, mut counts) = (plan.writes(), plan.counts(namespace));
+    let (all, mut counts) = (plan.write_count(), plan.format_counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
     // Servers accept configs in a nonexistent namespace, but then no list shows them.
     let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
@@ -387,7 +391,7 @@ async fn write(
     }
     let (route, is_partial) = (how.route, !plan.left_out.is_empty());
     let done = |context: &Context, released: &ReleaseResult| {
-        summary(context, format!("{shown}{counts}"), released, route).not_done_if(is_partial)
+        summary(context, format!("{shown}{counts}"), released, route).with_failure_exit_code(is_partial)
     };
     // Validate with the server first, unless the real run would be rejected just as early.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
@@ -409,7 +413,7 @@ async fn write(
     }
     match plan.release(&mut context, namespace, how.message, route).await? {
         Some(released) => return Ok(done(&context, &released)),
-        None if route.needs_login() => return Err(unsupported_route_error()),
+        None if route.needs_login() => return Err(unsupported_release_mode_error()),
         None => {}
     }
     let failed = plan.apply_one_by_one(&mut context, namespace, how.message).await;
@@ -419,7 +423,7 @@ async fn write(
     Err(Failure::NotDone(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
         failed.len(),
-        crate::output::counted(all, "config"),
+        crate::output::format_count(all, "config"),
         failed.join("\n")
     )))
 }
@@ -460,15 +464,15 @@ async fn prepare_publish(
         }
     };
     let there = known.as_ref().map(|known| known.attributes.clone());
-    let mut attributes = one.attributes.clone().or(&there.unwrap_or_default());
+    let mut attributes = one.attributes.clone().with_fallback(&there.unwrap_or_default());
     if attributes.kind.is_empty() {
-        kind_of(&one.data_id).clone_into(&mut attributes.kind);
+        infer_config_type_name(&one.data_id).clone_into(&mut attributes.kind);
     }
     Ok((known, attributes))
 }
 
 /// Publishes a config, unless it has changed on the server since planning.
-async fn publish_one(
+async fn publish_planned_config(
     context: &mut Context,
     namespace: &str,
     one: &DesiredConfig,
@@ -491,7 +495,11 @@ async fn publish_one(
 }
 
 /// Deletes a config, unless it has changed since it was listed.
-async fn delete_one(context: &mut Context, namespace: &str, one: &ListedConfig) -> client::Result<()> {
+async fn delete_planned_config(
+    context: &mut Context,
+    namespace: &str,
+    one: &ListedConfig,
+) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     match context.client.config(key).await? {
         None => Ok(()),

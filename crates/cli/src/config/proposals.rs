@@ -12,26 +12,29 @@ pub(super) use self::review::escape_lines;
 use crate::confirm::{Confirmer, confirm};
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
-use domain::model::date_time;
+use domain::model::format_date_time;
 
-const PATH: &str = "/v3/console/rnacos/proposals";
+const PROPOSALS_API_PATH: &str = "/v3/console/rnacos/proposals";
 
 /// Shows all changes of a proposal and its comments.
 pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
-    let review = review(&mut context, id).await?;
+    let review = fetch_review(&mut context, id).await?;
     if context.json {
         return Ok(Output::json(
             &json!({"proposal": review.proposal, "texts": review.texts}),
         ));
     }
-    Ok(Output::text(review.text()))
+    Ok(Output::text(review.render()))
 }
 
 /// Reads a proposal together with the contents of the same revision.
-async fn review(context: &mut Context, id: u64) -> Result<Review, Failure> {
+async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure> {
     let proposal = fetch_proposal(context, id).await?;
-    let (path, number) = (format!("{PATH}/texts"), id.to_string());
-    let texts = context.client.own(Method::GET, &path, &[("id", &number)]).await?;
+    let (path, number) = (format!("{PROPOSALS_API_PATH}/texts"), id.to_string());
+    let texts = context
+        .client
+        .request_extension(Method::GET, &path, &[("id", &number)])
+        .await?;
     if fetch_proposal(context, id).await?["revision"] != proposal["revision"] {
         return Err(concurrent_change_error(id));
     }
@@ -46,7 +49,10 @@ fn concurrent_change_error(id: u64) -> Failure {
 
 async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure> {
     let number = id.to_string();
-    let found = context.client.own(Method::GET, PATH, &[("id", &number)]).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &number)])
+        .await?;
     // Version 0.3 servers return all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
@@ -54,7 +60,10 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {
-    let found = context.client.own(Method::GET, PATH, &[]).await?;
+    let found = context
+        .client
+        .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
+        .await?;
     let open = found
         .as_array()
         .into_iter()
@@ -68,7 +77,7 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
             _ => format!("approvals: {} of {}", one["given"], one["needed"]),
         };
         let state = match one["schedule"]["atMs"].as_i64() {
-            Some(at_ms) => format!("{state}, scheduled for {} UTC", date_time(at_ms)),
+            Some(at_ms) => format!("{state}, scheduled for {} UTC", format_date_time(at_ms)),
             None => state,
         };
         [
@@ -87,14 +96,14 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
 /// Approves a proposal if it is still at the revision that the user reviewed.
 pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> CommandResult {
     confirm_if_protected(&mut context, "approve", id, revision).await?;
-    decide(
+    send_proposal_action(
         &mut context,
         "approve",
         id,
         &[("revision", &revision.to_string())],
     )
     .await?;
-    Ok(Output::done(context.json, format!("approved proposal {id}")))
+    Ok(Output::success(context.json, format!("approved proposal {id}")))
 }
 
 /// Publishes the given revision of a proposal. If none is given, publishes the current revision only if a user has seen
@@ -106,23 +115,23 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
             revision
         }
         None if context.is_protected || io::stdin().is_terminal() => {
-            let review = review(&mut context, id).await?;
+            let review = fetch_review(&mut context, id).await?;
             confirm(
-                &format!("{}\npublish proposal {id}", review.text()),
+                &format!("{}\npublish proposal {id}", review.render()),
                 Confirmer::Terminal,
             )?;
             review.revision()
         }
         None => revision_for_script(&fetch_proposal(&mut context, id).await?)?,
     };
-    decide(
+    send_proposal_action(
         &mut context,
         "publish",
         id,
         &[("revision", &revision.to_string())],
     )
     .await?;
-    Ok(Output::done(context.json, format!("published proposal {id}")))
+    Ok(Output::success(context.json, format!("published proposal {id}")))
 }
 
 /// Returns the current revision for non-interactive use. Fails if another user may have replaced the content since the
@@ -152,28 +161,36 @@ async fn confirm_if_protected(
     if !context.is_protected {
         return Ok(());
     }
-    let review = review(context, id).await?;
+    let review = fetch_review(context, id).await?;
     if review.revision() != revision {
         return Err(concurrent_change_error(id));
     }
-    context.confirm_write(&format!("{}\n{action} proposal {id}", review.text()))
+    context.confirm_write(&format!("{}\n{action} proposal {id}", review.render()))
 }
 
 pub(super) async fn reject(mut context: Context, id: u64, reason: &str) -> CommandResult {
     context.confirm_write(&format!("reject proposal {id}"))?;
-    decide(&mut context, "reject", id, &[("text", reason)]).await?;
-    Ok(Output::done(context.json, format!("rejected proposal {id}")))
+    send_proposal_action(&mut context, "reject", id, &[("text", reason)]).await?;
+    Ok(Output::success(context.json, format!("rejected proposal {id}")))
 }
 
 pub(super) async fn withdraw(mut context: Context, id: u64) -> CommandResult {
     context.confirm_write(&format!("withdraw proposal {id}"))?;
-    decide(&mut context, "withdraw", id, &[]).await?;
-    Ok(Output::done(context.json, format!("withdrew proposal {id}")))
+    send_proposal_action(&mut context, "withdraw", id, &[]).await?;
+    Ok(Output::success(context.json, format!("withdrew proposal {id}")))
 }
 
-async fn decide(context: &mut Context, action: &str, id: u64, more: &[(&str, &str)]) -> Result<(), Failure> {
+async fn send_proposal_action(
+    context: &mut Context,
+    action: &str,
+    id: u64,
+    more: &[(&str, &str)],
+) -> Result<(), Failure> {
     let id = id.to_string();
     let params = [&[("id", &*id), ("action", action)], more].concat();
-    context.client.own(Method::PUT, PATH, &params).await?;
+    context
+        .client
+        .request_extension(Method::PUT, PROPOSALS_API_PATH, &params)
+        .await?;
     Ok(())
 }

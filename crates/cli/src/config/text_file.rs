@@ -10,7 +10,7 @@ use domain::model::Md5;
 use engine::settings::CONTENT_BYTES_MAX;
 
 /// Maximum size of a file. Servers accept no larger configs.
-const BYTES_MAX: u64 = CONTENT_BYTES_MAX;
+const FILE_BYTES_MAX: u64 = CONTENT_BYTES_MAX;
 
 /// File content in the form in which it will be published.
 #[derive(Debug, PartialEq, Eq)]
@@ -28,17 +28,17 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     let read = if path.as_os_str() == "-" {
         std::io::stdin()
             .lock()
-            .take(BYTES_MAX + 1)
+            .take(FILE_BYTES_MAX + 1)
             .read_to_end(&mut bytes)
     } else {
-        std::fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes))
+        std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
     };
     read.map_err(Failure::file(path))?;
     let wrong = |why: String| Failure::NotDone(format!("{}: {why}", path.display()));
-    if bytes.len() as u64 > BYTES_MAX {
+    if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(wrong(format!(
             "the file exceeds the maximum config size of {} MiB",
-            BYTES_MAX >> 20
+            FILE_BYTES_MAX >> 20
         )));
     }
     decode(&bytes).map_err(wrong)

@@ -9,14 +9,14 @@ use crate::Failure;
 use engine::platform;
 
 /// Maximum number of misplaced files to report.
-const MISPLACED_MAX: usize = 100;
+const MISPLACED_FILES_MAX: usize = 100;
 
 /// Files that operating systems create in directories.
 const OS_METADATA_FILES: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
 
 /// Whether this group or Data ID can be used as a file name. Hidden files, editor backups and operating system files
 /// are not configs.
-pub(super) fn is_file_name(name: &str) -> bool {
+pub(super) fn is_valid_file_name(name: &str) -> bool {
     !name.is_empty()
         && !name.starts_with('.')
         && !name.ends_with('~')
@@ -69,7 +69,7 @@ impl Tree {
 
     /// Records an entry that is not a config. For a directory, records each file in it.
     fn record_misplaced(&mut self, dir: &Path, path: &Path) {
-        if self.misplaced.len() >= MISPLACED_MAX {
+        if self.misplaced.len() >= MISPLACED_FILES_MAX {
             return;
         }
         let shown = path.strip_prefix(dir).unwrap_or(path).display();
@@ -109,8 +109,8 @@ pub(super) struct CaseInsensitiveNames {
 
 impl CaseInsensitiveNames {
     /// Collects the names in a directory; `None` on a case-sensitive system.
-    pub(super) fn of(dir: &Path) -> Result<Option<CaseInsensitiveNames>, Failure> {
-        if !platform::IGNORES_CASE {
+    pub(super) fn from_dir(dir: &Path) -> Result<Option<CaseInsensitiveNames>, Failure> {
+        if !platform::IS_FILE_SYSTEM_CASE_INSENSITIVE {
             return Ok(None);
         }
         let mut spellings = CaseInsensitiveNames::default();
@@ -127,7 +127,7 @@ impl CaseInsensitiveNames {
     }
 
     /// Reserves the names for a config. If one is already used with different case, returns the existing spelling.
-    pub(super) fn take(&mut self, group: &str, data_id: &str) -> Option<String> {
+    pub(super) fn reserve_names(&mut self, group: &str, data_id: &str) -> Option<String> {
         [group.to_owned(), format!("{group}/{data_id}")]
             .into_iter()
             .find_map(|name| {
@@ -152,7 +152,7 @@ fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
                 dir.join(name).display()
             ))
         })?;
-        if is_file_name(&name) {
+        if is_valid_file_name(&name) {
             found.push((entry.path(), name));
         }
     }
@@ -161,8 +161,8 @@ fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
 
 /// Writes a file atomically.
 pub(super) fn write_file(path: &Path, content: &str) -> Result<(), Failure> {
-    if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder).map_err(Failure::file(folder))?;
+    if let Some(dir) = path.parent() {
+        fs::create_dir_all(dir).map_err(Failure::file(dir))?;
     }
     let write = |file: &mut fs::File| file.write_all(content.as_bytes());
     engine::atomic_file::replace(path, fs::File::options(), write).map_err(Failure::file(path))
@@ -175,13 +175,16 @@ mod tests {
     #[test]
     fn first_spelling_wins_case_collision() {
         let mut spellings = CaseInsensitiveNames::default();
-        assert_eq!(spellings.take("shop", "app.yaml"), None);
+        assert_eq!(spellings.reserve_names("shop", "app.yaml"), None);
         assert_eq!(
-            spellings.take("shop", "App.yaml").as_deref(),
+            spellings.reserve_names("shop", "App.yaml").as_deref(),
             Some("shop/app.yaml")
         );
-        assert_eq!(spellings.take("Shop", "db.yaml").as_deref(), Some("shop"));
-        assert_eq!(spellings.take("shop", "app.yaml"), None);
-        assert_eq!(spellings.take("pay", "App.yaml"), None);
+        assert_eq!(
+            spellings.reserve_names("Shop", "db.yaml").as_deref(),
+            Some("shop")
+        );
+        assert_eq!(spellings.reserve_names("shop", "app.yaml"), None);
+        assert_eq!(spellings.reserve_names("pay", "App.yaml"), None);
     }
 }

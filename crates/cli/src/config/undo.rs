@@ -7,14 +7,14 @@ use super::plan::{DesiredConfig, PlanOptions, RevertPlan, revert_release};
 use crate::arguments::config::UndoCommand;
 use crate::release::summary;
 use crate::{CommandResult, Context, Failure};
-use client::{ListedConfig, Undo, UndoResult, Version};
+use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::config::has_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
 const CHANGE_GAP_MAX_MS: i64 = 2_000;
 
 /// A config that a release has changed.
-struct Released {
+struct ReleasedConfig {
     listed: ListedConfig,
     change: Version,
     at_ms: i64,
@@ -25,7 +25,7 @@ struct Released {
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
     let (namespace, route) = (command.namespace.as_deref(), command.route.route());
     let (message, ids) = (command.message.as_deref(), command.release.as_slice());
-    let wanted = message.map_or(Undo::Ids(ids), Undo::Reason);
+    let wanted = message.map_or(UndoTarget::Ids(ids), UndoTarget::Reason);
     let reason = message
         .map(|message| format!("undo: {message}"))
         .unwrap_or_default();
@@ -48,7 +48,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         context.confirm_changes(&describe(&undone), command.yes)?;
         let done = context
             .client
-            .undo(namespace, Undo::Ids(&undone.undoes), &reason, &route)
+            .undo(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
             .await?;
         undone = done.ok_or_else(unknown)?;
     }
@@ -56,7 +56,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .changes
         .iter()
         .any(|change| ["keep", "final"].contains(&&*change.action));
-    Ok(summary(&context, describe(&undone), &undone.released, &route).not_done_if(is_partial))
+    Ok(summary(&context, describe(&undone), &undone.released, &route).with_failure_exit_code(is_partial))
 }
 
 /// Returns one line for each change, followed by the counts.
@@ -138,7 +138,7 @@ async fn undo_by_message(
             continue;
         }
         let key = (namespace, one.listed.group.as_str(), one.listed.data_id.as_str());
-        match context.client.replaced(key, &one.change).await? {
+        match context.client.content_before_change(key, &one.change).await? {
             None => back.new.push(one.listed),
             Some((content, attributes)) => back.before.push(DesiredConfig {
                 group: one.listed.group.to_string(),
@@ -164,7 +164,7 @@ async fn last_release(
     context: &mut Context,
     namespace: &str,
     message: &str,
-) -> Result<Vec<Released>, Failure> {
+) -> Result<Vec<ReleasedConfig>, Failure> {
     let mut released = Vec::new();
     for listed in context.client.configs_with_attributes(namespace).await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
@@ -175,7 +175,7 @@ async fn last_release(
         else {
             continue;
         };
-        released.push(Released {
+        released.push(ReleasedConfig {
             listed,
             at_ms: change.at.parse().unwrap_or_default(),
             change,

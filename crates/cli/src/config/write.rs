@@ -4,17 +4,17 @@ use std::path::Path;
 
 use super::proposals::escape_lines;
 use super::text_file::read_config;
-use super::{delivery, find, full_name, key, unified_diff};
+use super::{delivery, full_name, get_existing_config, key, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, proposal_suffix, unchecked_dry_run, unsupported_route_error};
+use crate::release::{self, proposal_suffix, unchecked_dry_run, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
 };
-use domain::archive::kind_of;
+use domain::archive::infer_config_type_name;
 
 /// Maximum number of publish attempts when the same config is modified concurrently.
-const ATTEMPTS: usize = 20;
+const PUBLISH_ATTEMPTS_MAX: usize = 20;
 
 /// The message and the release mode (such as dry run or proposal) of a change.
 #[derive(Clone, Copy)]
@@ -25,7 +25,7 @@ pub(super) struct ChangeOptions<'a> {
 
 /// The operation that a command performs on a config.
 #[derive(Clone, Copy)]
-pub(super) enum Verb {
+pub(super) enum ConfigOperation {
     Publish,
     Delete,
 }
@@ -49,7 +49,7 @@ impl<'a> ChangeOptions<'a> {
         let change = ConfigChange::publish(&name.place.group, &name.data_id, new);
         self.release(context, name, change)
             .await?
-            .ok_or_else(unsupported_route_error)
+            .ok_or_else(unsupported_release_mode_error)
     }
 
     /// Sends the change as a release. Returns `None` if the server does not support releases; a dry run then reports
@@ -72,14 +72,19 @@ impl<'a> ChangeOptions<'a> {
     }
 
     /// Describes the outcome for a config.
-    pub(super) fn outcome_message(self, name: &ConfigName, verb: Verb, released: &ReleaseResult) -> String {
+    pub(super) fn outcome_message(
+        self,
+        name: &ConfigName,
+        verb: ConfigOperation,
+        released: &ReleaseResult,
+    ) -> String {
         let verb = match (self.route.is_dry_run, self.route.becomes_proposal(), verb) {
             (true, true, _) => "would propose",
-            (true, false, Verb::Publish) => "would publish",
-            (true, false, Verb::Delete) => "would delete",
+            (true, false, ConfigOperation::Publish) => "would publish",
+            (true, false, ConfigOperation::Delete) => "would delete",
             (false, true, _) => "proposed",
-            (false, false, Verb::Publish) => "published",
-            (false, false, Verb::Delete) => "deleted",
+            (false, false, ConfigOperation::Publish) => "published",
+            (false, false, ConfigOperation::Delete) => "deleted",
         };
         format!(
             "{verb} {}{}",
@@ -176,11 +181,11 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
     let history = context.client.history(key(name)).await?;
     // A change that created the config replaced nothing, so the deletion before it has the previous version.
     for change in history.iter().filter(|change| !change.is_variant).take(2) {
-        if let Some(version) = context.client.replaced(key(name), change).await? {
+        if let Some(version) = context.client.content_before_change(key(name), change).await? {
             return Ok(version);
         }
     }
-    super::find(context, name).await?;
+    super::get_existing_config(context, name).await?;
     Err(Failure::NotDone(format!(
         "{} has no previous version in its history",
         full_name(name)
@@ -188,7 +193,7 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
 }
 
 pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
-    let known = find(&mut context, name).await?;
+    let known = get_existing_config(&mut context, name).await?;
     how.confirm(&context, &format!("delete {}", full_name(name)))?;
     let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
     let is_plain = *how.route == ReleaseOptions::default();
@@ -203,11 +208,11 @@ pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeO
             .delete_config(key(name))
             .await
             .map(|()| ReleaseResult::default())?,
-        None => return Err(unsupported_route_error()),
+        None => return Err(unsupported_release_mode_error()),
     };
     Ok(release::output(
         &context,
-        how.outcome_message(name, Verb::Delete, &released),
+        how.outcome_message(name, ConfigOperation::Delete, &released),
         &released,
     ))
 }
@@ -221,7 +226,7 @@ async fn put(
     how: ChangeOptions<'_>,
 ) -> CommandResult {
     let mut known = context.client.config(key(name)).await?;
-    for _ in 0..ATTEMPTS {
+    for _ in 0..PUBLISH_ATTEMPTS_MAX {
         match try_put(context, name, new, known.as_ref(), how).await {
             Err(Failure::Client(ClientError::Conflict(why)))
                 if new.if_md5.is_none() && !context.is_protected =>
@@ -251,7 +256,7 @@ async fn try_put(
 ) -> CommandResult {
     let nothing = Config::default();
     let there = known.unwrap_or(&nothing);
-    let mut attributes = new.attributes.clone().or(if new.is_exact {
+    let mut attributes = new.attributes.clone().with_fallback(if new.is_exact {
         &nothing.attributes
     } else {
         &there.attributes
@@ -262,7 +267,7 @@ async fn try_put(
         && attributes == there.attributes
         && !how.route.becomes_proposal()
     {
-        return Ok(Output::done(
+        return Ok(Output::success(
             context.json,
             format!("{} is unchanged", full_name(name)),
         ));
@@ -272,7 +277,7 @@ async fn try_put(
         crate::hints::check_group_of_config(&mut context.client, key(name)).await;
     }
     if attributes.kind.is_empty() {
-        kind_of(&name.data_id).clone_into(&mut attributes.kind);
+        infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }
     let others = match &*attributes.differences(&there.attributes) {
         changed if known.is_none() || changed.is_empty() => String::new(),
@@ -291,7 +296,7 @@ async fn try_put(
         },
     };
     let released = how.publish(context, name, config).await?;
-    let mut done = how.outcome_message(name, Verb::Publish, &released);
+    let mut done = how.outcome_message(name, ConfigOperation::Publish, &released);
     if !new.converted.is_empty() {
         done.push_str(&format!(" {}", new.converted));
     }

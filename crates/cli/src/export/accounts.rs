@@ -38,7 +38,7 @@ impl Accounts {
         self.users.iter().any(|row| row["username"] == name)
     }
 
-    pub(super) async fn role(
+    pub(super) async fn export_role(
         &mut self,
         client: &mut Client,
         it: &Role,
@@ -60,13 +60,13 @@ impl Accounts {
         Ok(Outcome::Created.into())
     }
 
-    pub(super) async fn permission(
+    pub(super) async fn export_permission(
         &self,
         client: &mut Client,
         it: &Permission,
         dry_run: bool,
     ) -> Result<ItemImportResult, ClientError> {
-        if it.action.chars().all(|action| self.allows(it, action)) {
+        if it.action.chars().all(|action| self.grants_permission(it, action)) {
             return Ok(Outcome::Equal.into());
         }
         let has_role = self.added_roles.contains(&it.role)
@@ -96,14 +96,14 @@ impl Accounts {
         ))
     }
 
-    fn allows(&self, it: &Permission, action: char) -> bool {
+    fn grants_permission(&self, it: &Permission, action: char) -> bool {
         let wanted = self.resource_forms(&it.resource).into_iter().next();
         self.permissions.iter().any(|row| {
             let text = |name: &str| row[name].as_str().unwrap_or_default();
-            let resource = if self.is_before_3() {
+            let resource = if self.is_older_than_nacos_3() {
                 text("resource").to_owned()
             } else {
-                with_public(text("resource"))
+                normalize_default_namespace(text("resource"))
             };
             text("role") == it.role && Some(resource) == wanted && text("action").contains(action)
         })
@@ -112,25 +112,28 @@ impl Accounts {
     /// Returns the forms in which a resource must be written to the target. Nacos 1 and 2 use an empty ID for the
     /// default namespace.
     fn resource_forms(&self, resource: &str) -> Vec<String> {
-        let whole = with_public(resource);
-        let Some(rest) = whole.strip_prefix("public:").filter(|_| self.is_before_3()) else {
+        let whole = normalize_default_namespace(resource);
+        let Some(rest) = whole
+            .strip_prefix("public:")
+            .filter(|_| self.is_older_than_nacos_3())
+        else {
             return vec![whole];
         };
         let mut all = vec![format!(":{rest}")];
         // Early versions of Nacos 2 authorize gRPC naming requests against the namespace ID that the SDK sends.
-        if ((2, 0)..(2, 5)).contains(&self.about.release()) && !rest.contains(":config/") {
+        if ((2, 0)..(2, 5)).contains(&self.about.major_minor_version()) && !rest.contains(":config/") {
             all.push(whole);
         }
         all
     }
 
-    fn is_before_3(&self) -> bool {
-        matches!(self.about.release(), (1 | 2, _))
+    fn is_older_than_nacos_3(&self) -> bool {
+        matches!(self.about.major_minor_version(), (1 | 2, _))
     }
 }
 
 /// Replaces an empty namespace in a resource with `public`.
-pub(super) fn with_public(resource: &str) -> String {
+pub(super) fn normalize_default_namespace(resource: &str) -> String {
     if resource.starts_with(':') {
         return format!("public{resource}");
     }

@@ -8,9 +8,12 @@ use std::iter::Peekable;
 use client::Attributes;
 use domain::access::DirectoryChange;
 use domain::model::ConfigKey;
-use engine::backup::{Backup, BackupError, BackupRow, EntryWithAuthor, Gray, History, Operation, Version};
+use engine::backup::{
+    Backup, BackupError, BackupRow, ConfigHistoryRow, EntryWithAuthor, Gray, Operation, Version,
+};
 use migration::item::{
-    self, Config, Item, Name, Namespace, PastChange, Permission, Role, Rule, SourceEvent, User, Variant,
+    self, Config, GrayVersionItem, Item, Name, Namespace, PastChange, Permission, Role, Rule, SourceEvent,
+    User,
 };
 use migration::source::{ItemCallback, Result, SourceError};
 
@@ -33,11 +36,11 @@ pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()>
                 is_implicit: false,
             }),
             BackupRow::Config(detail) => {
-                let changes = changes_of(&detail, &mut history)?;
-                Item::Config(Box::new(config(&detail, changes)))
+                let changes = take_config_history(&detail, &mut history)?;
+                Item::Config(Box::new(to_config_item(&detail, changes)))
             }
-            BackupRow::Variant(gray) => Item::Variant(Box::new(variant(&gray))),
-            BackupRow::Access(change) => match access(change) {
+            BackupRow::Variant(gray) => Item::Variant(Box::new(to_gray_version(&gray))),
+            BackupRow::Access(change) => match to_access_item(change) {
                 Some(item) => item,
                 None => continue,
             },
@@ -49,7 +52,7 @@ pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()>
 }
 
 /// Takes the changes of one config from the history rows, skipping the rows of deleted configs that sort before it.
-fn changes_of(
+fn take_config_history(
     config: &EntryWithAuthor,
     history: &mut Peekable<impl Iterator<Item = std::result::Result<BackupRow, BackupError>>>,
 ) -> Result<Vec<PastChange>> {
@@ -68,7 +71,7 @@ fn changes_of(
         if row.key != *key || row.variant != Version::Formal {
             continue;
         }
-        let change = change(&row)?;
+        let change = to_past_change(&row)?;
         for index in open.drain(..) {
             set_content(&mut changes, index, &change.content);
         }
@@ -78,7 +81,7 @@ fn changes_of(
         changes.push(change);
     }
     for index in open {
-        set_content(&mut changes, index, text(&config.entry.content)?);
+        set_content(&mut changes, index, content_as_utf8(&config.entry.content)?);
     }
     Ok(changes)
 }
@@ -89,14 +92,14 @@ fn set_content(changes: &mut [PastChange], index: usize, content: &str) {
     }
 }
 
-fn change(row: &History) -> Result<PastChange> {
+fn to_past_change(row: &ConfigHistoryRow) -> Result<PastChange> {
     Ok(PastChange {
         operation: match row.operation {
             Operation::Insert => item::Operation::Insert,
             Operation::Update => item::Operation::Update,
             Operation::Delete => item::Operation::Delete,
         },
-        content: text(&row.content)?.to_owned(),
+        content: content_as_utf8(&row.content)?.to_owned(),
         attributes: Attributes::from(&*row.attributes),
         at_ms: row.at_ms,
         user: row.user.to_string(),
@@ -104,10 +107,10 @@ fn change(row: &History) -> Result<PastChange> {
     })
 }
 
-fn config(detail: &EntryWithAuthor, history: Vec<PastChange>) -> Config {
+fn to_config_item(detail: &EntryWithAuthor, history: Vec<PastChange>) -> Config {
     let entry = &detail.entry;
     Config {
-        name: name(&entry.key),
+        name: to_config_name(&entry.key),
         content: String::from_utf8_lossy(&entry.content).into_owned(),
         attributes: Attributes::from(&*entry.attributes),
         history,
@@ -115,8 +118,8 @@ fn config(detail: &EntryWithAuthor, history: Vec<PastChange>) -> Config {
     }
 }
 
-fn variant(gray: &Gray) -> Variant {
-    Variant {
+fn to_gray_version(gray: &Gray) -> GrayVersionItem {
+    GrayVersionItem {
         variant: gray.name.to_string(),
         rule: Rule {
             kind: gray.rule.kind.as_str().to_owned(),
@@ -125,7 +128,7 @@ fn variant(gray: &Gray) -> Variant {
             priority: gray.rule.priority,
         },
         config: Config {
-            name: name(&gray.key),
+            name: to_config_name(&gray.key),
             content: String::from_utf8_lossy(&gray.content).into_owned(),
             attributes: Attributes::from(&*gray.attributes),
             ..Config::default()
@@ -133,7 +136,7 @@ fn variant(gray: &Gray) -> Variant {
     }
 }
 
-fn access(change: DirectoryChange) -> Option<Item> {
+fn to_access_item(change: DirectoryChange) -> Option<Item> {
     Some(match change {
         DirectoryChange::User(name, Some(user)) => Item::User(User {
             user: name.to_string(),
@@ -157,11 +160,11 @@ fn access(change: DirectoryChange) -> Option<Item> {
     })
 }
 
-fn name(key: &ConfigKey) -> Name {
+fn to_config_name(key: &ConfigKey) -> Name {
     Name::new(key.public_namespace(), key.group(), key.data_id())
 }
 
-fn text(content: &[u8]) -> Result<&str> {
+fn content_as_utf8(content: &[u8]) -> Result<&str> {
     std::str::from_utf8(content)
         .map_err(|error| SourceError::Unreadable(format!("corrupted content: {error}")))
 }

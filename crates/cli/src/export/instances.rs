@@ -16,7 +16,7 @@ use migration::report::{ItemImportResult, Outcome, Report};
 use migration::sync_base::{Drift, md5_of_instance};
 use migration::writing;
 
-use super::target::{Base, decide_outcome};
+use super::target::{LastSyncedMd5s, decide_outcome};
 
 /// Number of times the instance lists are polled before a registration is considered ineffective. Nacos refreshes the
 /// lists after 0.5 s.
@@ -31,28 +31,28 @@ const INSTANCE_DIFFERS_MESSAGE: &str =
 
 /// Registered instances, each with the outcome to report once the registry lists it.
 #[derive(Default)]
-pub(super) struct Registered(Vec<(Instance, ItemImportResult)>);
+pub(super) struct RegisteredInstances(Vec<(Instance, ItemImportResult)>);
 
-impl Registered {
+impl RegisteredInstances {
     /// Registers an instance if it is missing or may be replaced. Its result is then reported by
-    /// [`Registered::settle`].
+    /// [`RegisteredInstances::report_results`].
     pub(super) async fn put(
         &mut self,
         client: &mut Client,
         it: &Instance,
-        base: Base,
+        base: LastSyncedMd5s,
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<ItemImportResult>, ClientError> {
         let mut there = client.instances(it.name.key()).await.or_else(none_if_missing)?;
         there.retain(|there| has_same_address(there, it));
-        let differs = (!there.is_empty()).then(|| !there.iter().any(|there| is_same(there, it)));
+        let differs = (!there.is_empty()).then(|| !there.iter().any(|there| is_same_instance(there, it)));
         let ours = md5_of_instance(it);
         let theirs = match differs {
             Some(false) => Some(ours),
             _ => there.iter().find(|there| there.cluster == it.cluster).map(md5_of),
         };
-        let drift = Drift::between(ours, theirs, base);
+        let drift = Drift::from_md5s(ours, theirs, base);
         if let Some(kept) = drift.skip_result(overwrites) {
             return Ok(Some(kept));
         }
@@ -75,13 +75,14 @@ impl Registered {
     }
 
     /// Adds the results of all registered instances to the report.
-    pub(super) async fn settle(
+    pub(super) async fn report_results(
         &mut self,
         client: &mut Client,
         kind: Kind,
         report: &mut Report,
     ) -> Result<(), ClientError> {
-        self.wait(client, kind, POLLS_AFTER_REGISTRATION, report).await?;
+        self.wait_until_listed(client, kind, POLLS_AFTER_REGISTRATION, report)
+            .await?;
         for (it, outcome) in std::mem::take(&mut self.0) {
             match writing::override_instance(client, &it).await {
                 Ok(()) => self.0.push((it, outcome)),
@@ -92,7 +93,8 @@ impl Registered {
                 ),
             }
         }
-        self.wait(client, kind, POLLS_AFTER_OVERRIDE, report).await?;
+        self.wait_until_listed(client, kind, POLLS_AFTER_OVERRIDE, report)
+            .await?;
         for (it, _) in self.0.drain(..) {
             let why = "the target accepted the instance but does not list it with the exported values";
             report.add(label(it), ItemImportResult::new(Outcome::Refused, why));
@@ -101,7 +103,7 @@ impl Registered {
     }
 
     /// Reports and removes the instances that the registry lists as written.
-    async fn wait(
+    async fn wait_until_listed(
         &mut self,
         client: &mut Client,
         kind: Kind,
@@ -125,8 +127,8 @@ impl Registered {
                     .filter(|there| has_same_address(there, &it));
                 let is_shown = match kind {
                     // r-nacos does not list disabled instances.
-                    Kind::RNacos if !it.enabled => there.all(|there| is_same(there, &it)),
-                    _ => there.any(|there| is_same(there, &it)),
+                    Kind::RNacos if !it.enabled => there.all(|there| is_same_instance(there, &it)),
+                    _ => there.any(|there| is_same_instance(there, &it)),
                 };
                 if is_shown {
                     report.add(label(it), outcome);
@@ -164,7 +166,7 @@ fn has_same_address(there: &Listed, it: &Instance) -> bool {
     address::same_host(&there.ip, &it.ip) && there.port == it.port.to_string()
 }
 
-fn is_same(there: &Listed, it: &Instance) -> bool {
+fn is_same_instance(there: &Listed, it: &Instance) -> bool {
     // r-nacos stores the weight as a 32-bit float.
     let is_same_weight = |weight: f64| (weight - it.weight).abs() <= it.weight * f64::from(f32::EPSILON);
     there.cluster == it.cluster

@@ -13,8 +13,8 @@ use migration::sync_base::{base_key_and_md5, md5_of_instance};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
-use super::accounts::with_public;
-use super::target::md5_of;
+use super::accounts::normalize_default_namespace;
+use super::target::remote_config_md5;
 use crate::sync_base::ExportBase;
 
 /// The items of the local server.
@@ -47,7 +47,7 @@ impl LocalItems {
         self.subjects.get(label)
     }
 
-    fn has(&self, item: &Item) -> bool {
+    fn contains(&self, item: &Item) -> bool {
         names(item).iter().all(|name| self.names.contains(name))
     }
 }
@@ -57,7 +57,13 @@ fn names(item: &Item) -> Vec<String> {
     let Item::Permission(it) = item else {
         return vec![item.label()];
     };
-    let name = |action| format!("permission {} {} {action}", it.role, with_public(&it.resource));
+    let name = |action| {
+        format!(
+            "permission {} {} {action}",
+            it.role,
+            normalize_default_namespace(&it.resource)
+        )
+    };
     it.action.chars().map(name).collect()
 }
 
@@ -71,14 +77,18 @@ impl RemoteOnlyScan<'_> {
     ) -> Result<(), ClientError> {
         let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         // Only names are needed, so ciphertexts are not requested.
-        let (mut reader, kind, wanted) = (self.other.clone(), self.kind, wanted.clone().decrypted(true));
+        let (mut reader, kind, wanted) = (
+            self.other.clone(),
+            self.kind,
+            wanted.clone().with_decryption(true),
+        );
         let reading = async move { live_server::read(&mut reader, kind, &wanted, &sender).await };
         // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
             let mut surplus = Vec::new();
             while let Some(found) = receiver.recv().await {
                 if let SourceEvent::Item(mut item) = found
-                    && !ours.has(&item)
+                    && !ours.contains(&item)
                 {
                     if let Item::Config(it) = &mut item {
                         it.content = String::new();
@@ -104,31 +114,33 @@ impl RemoteOnlyScan<'_> {
             });
         }
         for item in surplus {
-            self.handle(&item, report).await?;
+            self.report_or_prune_item(&item, report).await?;
         }
         Ok(())
     }
 
-    async fn handle(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
-        let why = match self.deletion(item).await? {
-            Deletion::None => "exists only in the target",
-            Deletion::Conflict => {
+    async fn report_or_prune_item(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
+        let why = match self.deletion_status(item).await? {
+            DeletionStatus::None => "exists only in the target",
+            DeletionStatus::Conflict => {
                 "conflict: deleted in the source and changed in the target; kept in the target"
             }
-            Deletion::Here if !self.prunes => "deleted in the source; use --prune to delete it in the target",
-            Deletion::Here => return self.delete(item, report).await,
+            DeletionStatus::Here if !self.prunes => {
+                "deleted in the source; use --prune to delete it in the target"
+            }
+            DeletionStatus::Here => return self.delete(item, report).await,
         };
-        report.add_surplus(item.label(), why);
+        report.add_target_only_item(item.label(), why);
         Ok(())
     }
 
     /// Uses the sync base (the state at the last sync) to determine whether this cluster has deleted an item. The
     /// history is used instead for betas, which have no sync base, and for all configs if there is no sync base.
-    async fn deletion(&mut self, item: &Item) -> Result<Deletion, ClientError> {
-        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.of(&about));
+    async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
+        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {
             (Item::Config(it), Some((_, agreed))) => match self.other.config(it.name.key()).await? {
-                Some(there) => md5_of(&there, [agreed]) == agreed,
+                Some(there) => remote_config_md5(&there, [agreed]) == agreed,
                 None => true,
             },
             (Item::Instance(it), Some((_, agreed))) => md5_of_instance(it) == agreed,
@@ -138,12 +150,12 @@ impl RemoteOnlyScan<'_> {
             (Item::Variant(it), _) if it.variant == "beta" => {
                 return self.deletion_from_history(&it.config.name, true).await;
             }
-            _ => return Ok(Deletion::None),
+            _ => return Ok(DeletionStatus::None),
         };
         Ok(if is_unchanged {
-            Deletion::Here
+            DeletionStatus::Here
         } else {
-            Deletion::Conflict
+            DeletionStatus::Conflict
         })
     }
 
@@ -151,13 +163,13 @@ impl RemoteOnlyScan<'_> {
         &mut self,
         name: &Name,
         is_variant: bool,
-    ) -> Result<Deletion, ClientError> {
+    ) -> Result<DeletionStatus, ClientError> {
         let newest = newest_change(self.own, name.key(), is_variant).await?;
         let is_deleted = newest.is_some_and(|change| change.operation == "D");
         Ok(if is_deleted {
-            Deletion::Here
+            DeletionStatus::Here
         } else {
-            Deletion::None
+            DeletionStatus::None
         })
     }
 
@@ -190,7 +202,7 @@ impl RemoteOnlyScan<'_> {
 }
 
 /// Why this cluster does not have an item of the other registry.
-enum Deletion {
+enum DeletionStatus {
     /// As far as is known, the item never existed locally.
     None,
     /// The item was deleted locally.

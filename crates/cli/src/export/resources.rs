@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use http::Method;
 
 use client::{Client, ClientError, Result};
-use domain::ai::copy::{Settings, VersionCopy};
+use domain::ai::copy::{AiResourceSettings, ExportedAiVersion};
 use domain::ai::resource::{Kind, State};
 use domain::ai::version;
 use migration::report::{ItemImportResult, Outcome};
@@ -13,7 +13,7 @@ use migration::report::{ItemImportResult, Outcome};
 /// Writes a version, unless this is a dry run.
 pub(super) async fn put(
     client: &mut Client,
-    it: &VersionCopy,
+    it: &ExportedAiVersion,
     overwrites: bool,
     dry_run: bool,
 ) -> Result<ItemImportResult> {
@@ -21,7 +21,7 @@ pub(super) async fn put(
     let there = all.iter().find(|there| there.version == it.version);
     let mut has_content = false;
     if let Some(there) = there {
-        has_content = it.has_content(&client.resource_content(there).await?);
+        has_content = it.has_same_content(&client.resource_content(there).await?);
         let mut differences = it.differences(there.state, &there.labels, &there.settings);
         differences.extend((!has_content).then_some("content"));
         if differences.is_empty() {
@@ -42,7 +42,7 @@ pub(super) async fn put(
     }
     if !dry_run {
         if !has_content {
-            client.draft_resource(it, there.is_some()).await?;
+            client.save_resource_draft(it, there.is_some()).await?;
         }
         // The settings must be written before the version is published, so that clients never get a disabled skill.
         if overwrites || all.is_empty() {
@@ -57,10 +57,10 @@ pub(super) async fn put(
 
 /// Returns the reason why the API cannot create this version in the target registry, if any.
 fn unsupported_reason(
-    it: &VersionCopy,
-    there: Option<&VersionCopy>,
+    it: &ExportedAiVersion,
+    there: Option<&ExportedAiVersion>,
     has_content: bool,
-    all: &[VersionCopy],
+    all: &[ExportedAiVersion],
 ) -> Option<String> {
     if there.is_some_and(|there| there.state != State::Draft) {
         let is_possible = has_content && it.state != State::Draft;
@@ -87,7 +87,7 @@ fn unsupported_reason(
     })
 }
 
-async fn set_settings(client: &mut Client, it: &VersionCopy, there: &Settings) -> Result<()> {
+async fn set_settings(client: &mut Client, it: &ExportedAiVersion, there: &AiResourceSettings) -> Result<()> {
     let wanted = &it.settings;
     // The description of a skill is stored in its files.
     if it.kind == Kind::Prompt && wanted.description != there.description {
@@ -97,7 +97,7 @@ async fn set_settings(client: &mut Client, it: &VersionCopy, there: &Settings) -
             .await?;
     }
     if wanted.tags != there.tags {
-        let tags = json(&wanted.tags)?;
+        let tags = to_json_string(&wanted.tags)?;
         client
             .change_resource(it, Method::PUT, "/biz-tags", &[("bizTags", &tags)])
             .await?;
@@ -117,7 +117,7 @@ async fn set_settings(client: &mut Client, it: &VersionCopy, there: &Settings) -
     Ok(())
 }
 
-async fn set_state(client: &mut Client, it: &VersionCopy, there: State) -> Result<()> {
+async fn set_state(client: &mut Client, it: &ExportedAiVersion, there: State) -> Result<()> {
     let steps: &[&str] = match (there, it.state) {
         (State::Draft, State::Online) => &["/submit", "/publish"],
         (State::Draft, State::Offline) => &["/submit", "/publish", "/offline"],
@@ -136,8 +136,8 @@ async fn set_state(client: &mut Client, it: &VersionCopy, there: State) -> Resul
 /// Sets the labels of a version. The API replaces all labels, so those of the other versions are sent too.
 async fn set_labels(
     client: &mut Client,
-    it: &VersionCopy,
-    all: &[VersionCopy],
+    it: &ExportedAiVersion,
+    all: &[ExportedAiVersion],
     overwrites: bool,
 ) -> Result<()> {
     let mut before = BTreeMap::new();
@@ -155,10 +155,15 @@ async fn set_labels(
         return Ok(());
     }
     client
-        .change_resource(it, Method::PUT, "/labels", &[("labels", &json(&labels)?)])
+        .change_resource(
+            it,
+            Method::PUT,
+            "/labels",
+            &[("labels", &to_json_string(&labels)?)],
+        )
         .await
 }
 
-fn json(value: &impl serde::Serialize) -> Result<String> {
+fn to_json_string(value: &impl serde::Serialize) -> Result<String> {
     serde_json::to_string(value).map_err(|error| ClientError::Refused(error.to_string()))
 }

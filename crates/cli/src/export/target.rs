@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::accounts::Accounts;
-use super::instances::Registered;
+use super::instances::RegisteredInstances;
 use super::remote_only::newest_change;
 use crate::Failure;
 use crate::sync_base::ExportBase;
 use client::{
-    Attributes, Audience, Client, ClientError, ClusterSettings, Condition, NewConfig, ServerInfo,
+    Attributes, Client, ClientError, ClusterSettings, Condition, GrayReleaseTarget, NewConfig, ServerInfo,
     ServiceSettings,
 };
 use domain::ai::resource;
 use domain::follow::BaseMd5s;
 use domain::model::Md5;
 use migration::item::{
-    Config, Item, Name, Namespace, Service, Variant, default_as_empty, is_message_of_import,
+    Config, GrayVersionItem, Item, Name, Namespace, Service, default_as_empty, is_import_message,
 };
 use migration::live_server::Kind;
 use migration::report::{ItemImportResult, Outcome, Report};
@@ -35,14 +35,14 @@ pub(super) struct Target {
     /// The namespaces by ID.
     namespaces: BTreeMap<String, client::Namespace>,
     accounts: Accounts,
-    registered: Registered,
+    registered: RegisteredInstances,
     /// The most recent config that was missing in the target. The gray versions of a config are exported right after
     /// it.
     missing: Option<Name>,
 }
 
 /// Number of attempts to set the clusters of a service in Nacos 1.
-const ATTEMPTS: u32 = 5;
+const SET_CLUSTERS_ATTEMPTS_MAX: u32 = 5;
 /// Time that Nacos 1 usually needs to apply a change to a service.
 const SERVICE_APPLY_DELAY: Duration = Duration::from_millis(500);
 
@@ -50,11 +50,11 @@ const ALREADY_EXISTS_MESSAGE: &str =
     "a different version exists in the target; use --policy overwrite to replace it";
 
 /// The local and remote MD5s from the last time that both sides were in sync.
-pub(super) type Base = Option<(Md5, Md5)>;
+pub(super) type LastSyncedMd5s = Option<(Md5, Md5)>;
 
 type WriteResult = Result<ItemImportResult, ClientError>;
 
-fn refused(why: &str) -> WriteResult {
+fn rejected_result(why: &str) -> WriteResult {
     Ok(ItemImportResult::new(Outcome::Refused, why))
 }
 
@@ -79,7 +79,7 @@ impl Target {
         kind: Kind,
         base: ExportBase,
     ) -> Result<Target, Failure> {
-        let namespaces = client.described_namespaces().await?;
+        let namespaces = client.namespaces_with_descriptions().await?;
         let named = namespaces
             .into_iter()
             .map(|it| (default_as_empty(&it.id).to_owned(), it));
@@ -104,7 +104,7 @@ impl Target {
             own,
             about,
             accounts,
-            registered: Registered::default(),
+            registered: RegisteredInstances::default(),
             missing: None,
         })
     }
@@ -120,7 +120,9 @@ impl Target {
                 Some("r-nacos supports only three built-in roles")
             }
             Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos does not support gray releases"),
-            Item::Resource(_) if self.kind == Kind::RNacos => Some(migration::r_nacos::NO_RESOURCES),
+            Item::Resource(_) if self.kind == Kind::RNacos => {
+                Some(migration::r_nacos::PROMPTS_AND_SKILLS_UNSUPPORTED)
+            }
             Item::Resource(_) if !self.holds_resources => {
                 Some("prompts and skills require Nacos 3.2 or later")
             }
@@ -135,12 +137,12 @@ impl Target {
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<ItemImportResult>, Failure> {
-        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.of(&about));
+        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let done = match item {
-            Item::Namespace(it) => self.namespace(it, base, overwrites, dry_run).await,
-            Item::Config(it) => self.config(it, base, overwrites, dry_run).await,
-            Item::Variant(it) => self.variant(it, overwrites, dry_run).await,
-            Item::Service(it) => self.service(it, overwrites, dry_run).await,
+            Item::Namespace(it) => self.export_namespace(it, base, overwrites, dry_run).await,
+            Item::Config(it) => self.export_config(it, base, overwrites, dry_run).await,
+            Item::Variant(it) => self.export_gray_version(it, overwrites, dry_run).await,
+            Item::Service(it) => self.export_service(it, overwrites, dry_run).await,
             Item::Instance(it) => {
                 let done = self
                     .registered
@@ -154,13 +156,17 @@ impl Target {
             Item::Resource(it) => {
                 match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
                     // Permissions for the AI registry are granted separately from all others.
-                    Err(ClientError::NotAllowed(why)) => refused(&why),
+                    Err(ClientError::NotAllowed(why)) => rejected_result(&why),
                     done => done,
                 }
             }
             Item::User(_) => Ok(Outcome::Equal.into()),
-            Item::Role(it) => self.accounts.role(&mut self.client, it, dry_run).await,
-            Item::Permission(it) => self.accounts.permission(&mut self.client, it, dry_run).await,
+            Item::Role(it) => self.accounts.export_role(&mut self.client, it, dry_run).await,
+            Item::Permission(it) => {
+                self.accounts
+                    .export_permission(&mut self.client, it, dry_run)
+                    .await
+            }
         };
         match done {
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
@@ -176,24 +182,24 @@ impl Target {
     }
 
     /// Adds the results that become visible in the registry only after a delay.
-    pub(super) async fn settle(&mut self, report: &mut Report) -> Result<(), Failure> {
+    pub(super) async fn report_delayed_results(&mut self, report: &mut Report) -> Result<(), Failure> {
         Ok(self
             .registered
-            .settle(&mut self.client, self.kind, report)
+            .report_results(&mut self.client, self.kind, report)
             .await?)
     }
 
-    async fn namespace(
+    async fn export_namespace(
         &mut self,
         it: &Namespace,
-        base: Base,
+        base: LastSyncedMd5s,
         overwrites: bool,
         dry_run: bool,
     ) -> WriteResult {
         let is_nacos = self.kind == Kind::Nacos;
         let there = self.namespaces.get(&it.id);
-        let exists = BaseMd5s::EXISTS.ours;
-        if let Some(kept) = Drift::between(exists, there.map(|_| exists), base).skip_result(overwrites) {
+        let exists = BaseMd5s::NAMESPACE_EXISTS.ours;
+        if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).skip_result(overwrites) {
             return Ok(kept);
         }
         // r-nacos has no descriptions.
@@ -221,15 +227,21 @@ impl Target {
         Ok(done.into())
     }
 
-    async fn config(&mut self, it: &Config, base: Base, overwrites: bool, dry_run: bool) -> WriteResult {
+    async fn export_config(
+        &mut self,
+        it: &Config,
+        base: LastSyncedMd5s,
+        overwrites: bool,
+        dry_run: bool,
+    ) -> WriteResult {
         let key = it.name.key();
         let there = self.client.config(key).await?;
         self.missing = there.is_none().then(|| it.name.clone());
         let ours = Md5::of(it.content.as_bytes());
         let theirs = there
             .as_ref()
-            .map(|there| md5_of(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
-        let drift = Drift::between(ours, theirs, base);
+            .map(|there| remote_config_md5(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
+        let drift = Drift::from_md5s(ours, theirs, base);
         if let Some(kept) = drift.skip_result(overwrites) {
             return Ok(kept);
         }
@@ -237,7 +249,7 @@ impl Target {
         let lost = it.attributes.differences(&attributes);
         let differs = there
             .as_ref()
-            .map(|there| !has_same_content(there, it) || self.has_other_attributes(there, &attributes));
+            .map(|there| !has_same_content(there, it) || self.has_different_attributes(there, &attributes));
         let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
             Err(outcome) => return Ok(drift.annotate(outcome)),
@@ -266,7 +278,9 @@ impl Target {
     /// Returns the subset of the attributes that the registry can store.
     fn supported_attributes(&self, all: &Attributes) -> Attributes {
         match self.kind {
-            Kind::Nacos if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.release()) => {
+            Kind::Nacos
+                if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.major_minor_version()) =>
+            {
                 Attributes {
                     kind: "text".to_owned(),
                     ..all.clone()
@@ -283,42 +297,51 @@ impl Target {
     }
 
     /// Compares the attributes that the registry returns.
-    fn has_other_attributes(&self, there: &client::Config, wanted: &Attributes) -> bool {
+    fn has_different_attributes(&self, there: &client::Config, wanted: &Attributes) -> bool {
         let sorted = |tags: &str| tags.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
         let counts = |name: &&str| match *name {
             "key" => !there.is_decrypted,
             "tags" => sorted(&there.attributes.tags) != sorted(&wanted.tags),
-            "use" | "effect" | "schema" => self.about.release() < (3, 0),
+            "use" | "effect" | "schema" => self.about.major_minor_version() < (3, 0),
             _ => true,
         };
         self.kind == Kind::Nacos && wanted.differences(&there.attributes).iter().any(counts)
     }
 
-    async fn variant(&mut self, it: &Variant, overwrites: bool, dry_run: bool) -> WriteResult {
+    async fn export_gray_version(
+        &mut self,
+        it: &GrayVersionItem,
+        overwrites: bool,
+        dry_run: bool,
+    ) -> WriteResult {
         let audience = match it.rule.kind.as_str() {
-            "beta" => Audience::Addresses(&it.rule.expression),
-            "tag" => Audience::Tag(&it.rule.expression),
+            "beta" => GrayReleaseTarget::Addresses(&it.rule.expression),
+            "tag" => GrayReleaseTarget::Tag(&it.rule.expression),
             kind => {
-                return refused(&format!(
+                return rejected_result(&format!(
                     "the Nacos API does not support gray releases of type {kind}"
                 ));
             }
         };
         let name = &it.config.name;
         let key = name.key();
-        let there = self.client.variants(key).await?;
+        let there = self.client.list_gray_versions(key).await?;
         let there = there.iter().find(|there| there.name == it.variant);
-        if there.is_none() && matches!(audience, Audience::Tag(_)) && !self.about.is_rnacos() && !overwrites {
+        if there.is_none()
+            && matches!(audience, GrayReleaseTarget::Tag(_))
+            && !self.about.is_rnacos()
+            && !overwrites
+        {
             let why =
                 "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
             return Ok(ItemImportResult::new(Outcome::Kept, why));
         }
         if there.is_none()
-            && matches!(audience, Audience::Addresses(_))
+            && matches!(audience, GrayReleaseTarget::Addresses(_))
             && self.missing.as_ref() != Some(name)
         {
             let newest = newest_change(&mut self.own, key, true).await?;
-            if newest.is_some_and(|change| is_message_of_import(&change.message)) {
+            if newest.is_some_and(|change| is_import_message(&change.message)) {
                 let why = "this gray release was imported and has since been stopped in the target; publish it again in \
                      this cluster to export it";
                 return Ok(ItemImportResult::new(Outcome::Kept, why));
@@ -336,13 +359,13 @@ impl Target {
                 content, attributes, ..
             } = &it.config;
             self.client
-                .publish_variant(key, audience, content, attributes)
+                .publish_gray_version(key, audience, content, attributes)
                 .await?;
         }
         Ok(ItemImportResult::new(done, ""))
     }
 
-    async fn service(&mut self, it: &Service, overwrites: bool, dry_run: bool) -> WriteResult {
+    async fn export_service(&mut self, it: &Service, overwrites: bool, dry_run: bool) -> WriteResult {
         let there = self.client.service_settings(it.name.key()).await?;
         // A service that exists only implicitly, through its instances, has no settings that could be overwritten.
         let set = there
@@ -371,14 +394,14 @@ impl Target {
                 all.clusters.entry(name.clone()).or_default();
             }
             writing::set_clusters(&mut self.client, &all).await?;
-            if self.about.release().0 == 1
+            if self.about.major_minor_version().0 == 1
                 && !all.clusters.is_empty()
                 && !self.ensure_clusters_applied(&all).await?
             {
-                return refused("Nacos accepted the service settings but did not store them");
+                return rejected_result("Nacos accepted the service settings but did not store them");
             }
         }
-        let is_empty = there.is_none() && it.ephemeral && self.about.release() >= (2, 0);
+        let is_empty = there.is_none() && it.ephemeral && self.about.major_minor_version() >= (2, 0);
         let why = "Nacos removes the service after one minute unless an application registers; export again after one has \
              registered";
         Ok(ItemImportResult::new(done, if is_empty { why } else { "" }))
@@ -391,7 +414,7 @@ impl Target {
         wanted
             .clusters
             .retain(|_, cluster| *cluster != ClusterSettings::default());
-        for _ in 0..ATTEMPTS {
+        for _ in 0..SET_CLUSTERS_ATTEMPTS_MAX {
             tokio::time::sleep(SERVICE_APPLY_DELAY).await;
             let there = self.client.service_settings(it.name.key()).await?;
             if there.is_some_and(|there| has_same_settings(&there, &wanted)) {
@@ -404,7 +427,7 @@ impl Target {
 }
 
 /// Returns the MD5 of a remote config. An encrypted config has two, so one that is in `known` is preferred.
-pub(super) fn md5_of(there: &client::Config, known: impl IntoIterator<Item = Md5>) -> Md5 {
+pub(super) fn remote_config_md5(there: &client::Config, known: impl IntoIterator<Item = Md5>) -> Md5 {
     let plain = Md5::of(there.content.as_bytes());
     let mut known = known.into_iter();
     known.find(|md5| there.has_md5(&md5.to_string())).unwrap_or(plain)

@@ -11,7 +11,7 @@ use super::READ_AHEAD_ITEMS;
 use super::contents::read_backup;
 use crate::arguments::import::{MigrationOptions, Policy};
 use crate::backup::download;
-use crate::import::ignore_stopped;
+use crate::import::ignore_closed_channel;
 use crate::import::report::output;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
@@ -38,12 +38,12 @@ pub(super) async fn export_to_file(
         return Err(Failure::NotDone(why));
     }
     let mut context = Context::read_only(&how.server, settings)?;
-    let folder = file
+    let dir = file
         .parent()
-        .filter(|folder| !folder.as_os_str().is_empty())
+        .filter(|dir| !dir.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
     // The file is readable only by its owner, because it contains password hashes.
-    let written = NamedTempFile::new_in(folder).map_err(Failure::file(folder))?;
+    let written = NamedTempFile::new_in(dir).map_err(Failure::file(dir))?;
     let mut place = file.as_os_str().to_owned();
     place.push(".unfinished");
     let place = PathBuf::from(place);
@@ -56,8 +56,8 @@ pub(super) async fn export_to_file(
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let reading = async {
         let read = read_blocking(sender.clone(), move |each| read_backup(&backup, each)).await;
-        ignore_stopped(read)?;
-        ignore_stopped(read_backup_supplement(&mut context.client, &sender).await)?;
+        ignore_closed_channel(read)?;
+        ignore_closed_channel(read_backup_supplement(&mut context.client, &sender).await)?;
         drop(sender);
         Ok::<_, Failure>(())
     };
@@ -80,7 +80,7 @@ pub(super) async fn export_to_file(
         }
     }
     let is_incomplete = report.is_incomplete();
-    Ok(output(&report, context.json, how.dry_run).not_done_if(is_incomplete))
+    Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
 async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Result<Report> {
@@ -94,8 +94,8 @@ async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Resul
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
                 let shown = item.label();
-                if let Some(written) = writer.take(item)? {
-                    add(&mut report, shown, written);
+                if let Some(written) = writer.write_item(item)? {
+                    record_write_result(&mut report, shown, written);
                 }
             }
         }
@@ -104,12 +104,12 @@ async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Resul
     let (mut out, users) = writer.finish()?;
     out.flush()?;
     for (user, written) in users {
-        add(&mut report, user, written);
+        record_write_result(&mut report, user, written);
     }
     Ok(report)
 }
 
-fn add(report: &mut Report, item: String, written: ItemWriteResult) {
+fn record_write_result(report: &mut Report, item: String, written: ItemWriteResult) {
     match written {
         ItemWriteResult::Left(left) => report.add_skipped(left),
         ItemWriteResult::Without(lost) => {

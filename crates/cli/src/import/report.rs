@@ -4,12 +4,12 @@ use migration::item::SkippedItem;
 use migration::notice::{Notices, Topic};
 use migration::report::{ItemImportResult, Outcome, Report};
 
-use super::sources::WITHOUT_MYSQL;
+use super::sources::MYSQL_UNSUPPORTED_MESSAGE;
 use crate::Output;
-use crate::output::{counted, one_line};
+use crate::output::{format_count, sanitize_line};
 
 /// Maximum number of names shown below a notice. The JSON output has more.
-const NAMES_SHOWN: usize = 20;
+const NAMES_SHOWN_MAX: usize = 20;
 
 /// Returns the line marker of an outcome, and its label in the counts.
 fn marker_and_label(outcome: Outcome) -> (char, &'static str) {
@@ -24,7 +24,7 @@ fn marker_and_label(outcome: Outcome) -> (char, &'static str) {
 
 pub(crate) fn output(report: &Report, json: bool, is_dry_run: bool) -> Output {
     if json {
-        return Output::json(&report.json(is_dry_run));
+        return Output::json(&report.to_json(is_dry_run));
     }
     Output::text(report_text(report, is_dry_run))
 }
@@ -38,16 +38,16 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         } else {
             format!(": {why}")
         };
-        text.push_str(&format!("{sign} {}\n", one_line(&format!("{what}{why}"))));
+        text.push_str(&format!("{sign} {}\n", sanitize_line(&format!("{what}{why}"))));
     };
     let is_news = |(_, it): &&(String, ItemImportResult)| it.outcome != Outcome::Equal || !it.why.is_empty();
     for (item, it) in report.items().iter().filter(is_news) {
         line(marker_and_label(it.outcome).0, item, &it.why);
     }
-    for SkippedItem { what, why, .. } in report.left() {
+    for SkippedItem { what, why, .. } in report.skipped_items() {
         line('-', what, why);
     }
-    for SkippedItem { what, why, .. } in report.surplus() {
+    for SkippedItem { what, why, .. } in report.target_only_items() {
         line('?', what, why);
     }
     let counts = Outcome::ALL.map(|outcome| (report.count(outcome), marker_and_label(outcome).1));
@@ -56,11 +56,11 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         .filter(|(count, _)| *count > 0)
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
-    if !report.left().is_empty() {
+    if !report.skipped_items().is_empty() {
         counts.push(format!("{} skipped", report.skipped_count()));
     }
-    if !report.surplus().is_empty() {
-        counts.push(format!("{} only in the target", report.surplus().len()));
+    if !report.target_only_items().is_empty() {
+        counts.push(format!("{} only in the target", report.target_only_items().len()));
     }
     if counts.is_empty() {
         counts.push("the source is empty".to_owned());
@@ -74,7 +74,7 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         text.push_str(&format!(
             "{}\nReading the source was interrupted. Run the command again; items that are already identical are \
              skipped.\n",
-            one_line(why)
+            sanitize_line(why)
         ));
     }
     text.push_str(&notices_text(&report.notices));
@@ -86,15 +86,15 @@ fn notices_text(notices: &Notices) -> String {
     let mut text = String::new();
     for notice in notices.all() {
         text.push_str(&format!("* {}.\n", notice.text));
-        let mut names: Vec<_> = notice.names.iter().take(NAMES_SHOWN).cloned().collect();
+        let mut names: Vec<_> = notice.names.iter().take(NAMES_SHOWN_MAX).cloned().collect();
         if notice.count > names.len() {
             names.push(format!("and {} more", notice.count - names.len()));
         }
         if !names.is_empty() {
-            text.push_str(&format!("  {}\n", one_line(&names.join(", "))));
+            text.push_str(&format!("  {}\n", sanitize_line(&names.join(", "))));
         }
         if notice.topic == Topic::Database && !cfg!(feature = "mysql") {
-            text.push_str(&format!("  ({WITHOUT_MYSQL})\n"));
+            text.push_str(&format!("  ({MYSQL_UNSUPPORTED_MESSAGE})\n"));
         }
     }
     if text.is_empty() {
@@ -109,28 +109,28 @@ fn comparison_text(report: &Report) -> String {
         None => String::new(),
         Some(_) if count == 0 => String::new(),
         Some(names) if !names.is_empty() => {
-            let shown = one_line(&names.join(", "));
+            let shown = sanitize_line(&names.join(", "));
             format!(
                 "Configs that are missing or differ ({} of {count}): {shown}\n",
                 names.len()
             )
         }
-        Some(_) if report.newer_configs() > 0 => format!(
+        Some(_) if report.newer_config_count() > 0 => format!(
             "Configs kept because they were changed in the target: {} of {count}. All others have the same MD5 on \
              both sides.\n",
-            report.newer_configs()
+            report.newer_config_count()
         ),
-        Some(_) if report.notices.has(Topic::Decrypted) => {
+        Some(_) if report.notices.has_topic(Topic::Decrypted) => {
             format!(
                 "All configs ({count}) have the content that the source returns; encrypted configs are stored in \
                  plain text.\n"
             )
         }
-        Some(_) if report.left().iter().any(|left| left.is_failure) => {
+        Some(_) if report.skipped_items().iter().any(|left| left.is_failure) => {
             format!(
                 "Verified {} with the same MD5 on both sides. Lines marked with - list the items that were not \
                  copied.\n",
-                counted(count, "config")
+                format_count(count, "config")
             )
         }
         Some(_) if count == 1 => "The config has the same MD5 on both sides.\n".to_owned(),

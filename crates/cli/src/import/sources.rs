@@ -18,11 +18,11 @@ use migration::r_nacos::{fetch_backup, read_data_dir, read_file, read_transfer};
 use migration::source::{SourceError, read_blocking};
 
 /// The error for `import mysql` in a build without the feature `mysql`.
-pub(super) const WITHOUT_MYSQL: &str = "this binary was built without `import mysql`; install an rnacos package, or build with `cargo build --release \
+pub(super) const MYSQL_UNSUPPORTED_MESSAGE: &str = "this binary was built without `import mysql`; install an rnacos package, or build with `cargo build --release \
      --features mysql`";
 
 /// The source of an import.
-pub(super) enum Origin {
+pub(super) enum ImportOrigin {
     /// A running server.
     Running(Box<Route>, Credentials, Kind),
     /// A running r-nacos, and the token for downloading its transfer file.
@@ -42,28 +42,28 @@ pub(super) enum Origin {
     },
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for ImportOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Origin::Running(route, ..) | Origin::Backup(route, _) => {
+            ImportOrigin::Running(route, ..) | ImportOrigin::Backup(route, _) => {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             #[cfg(feature = "mysql")]
-            Origin::Mysql(url, ..) => f.write_str(&without_credentials(
+            ImportOrigin::Mysql(url, ..) => f.write_str(&without_credentials(
                 url.rsplit_once('@').map_or(url, |(_, place)| place),
             )),
-            Origin::File(path) | Origin::Folder(path) | Origin::Zip { file: path, .. } => {
+            ImportOrigin::File(path) | ImportOrigin::Folder(path) | ImportOrigin::Zip { file: path, .. } => {
                 write!(f, "{}", path.display())
             }
         }
     }
 }
 
-impl Origin {
-    pub(super) fn nacos(remote: &Remote) -> Result<Origin, Failure> {
-        Ok(Origin::Running(
-            Box::new(route(remote)?),
-            login(remote)?,
+impl ImportOrigin {
+    pub(super) fn nacos(remote: &Remote) -> Result<ImportOrigin, Failure> {
+        Ok(ImportOrigin::Running(
+            Box::new(remote_route(remote)?),
+            remote_credentials(remote)?,
             Kind::Nacos,
         ))
     }
@@ -74,9 +74,9 @@ impl Origin {
         user: Option<String>,
         password: Option<String>,
         zone: Option<&str>,
-    ) -> Result<Origin, Failure> {
+    ) -> Result<ImportOrigin, Failure> {
         let password = password.unwrap_or_default();
-        Ok(Origin::Mysql(
+        Ok(ImportOrigin::Mysql(
             url,
             user.map(|user| migration::mysql::DatabaseCredentials { user, password }),
             zone.map(str::parse).transpose().map_err(Failure::NotDone)?,
@@ -89,17 +89,17 @@ impl Origin {
         _: Option<String>,
         _: Option<String>,
         _: Option<&str>,
-    ) -> Result<Origin, Failure> {
-        Err(Failure::NotDone(WITHOUT_MYSQL.to_owned()))
+    ) -> Result<ImportOrigin, Failure> {
+        Err(Failure::NotDone(MYSQL_UNSUPPORTED_MESSAGE.to_owned()))
     }
 
-    pub(super) fn r_nacos(remote: &Remote) -> Result<Origin, Failure> {
+    pub(super) fn r_nacos(remote: &Remote) -> Result<ImportOrigin, Failure> {
         let path = Path::new(&remote.at);
         if path.is_dir() {
-            return Ok(Origin::Folder(path.to_owned()));
+            return Ok(ImportOrigin::Folder(path.to_owned()));
         }
         if path.is_file() {
-            return Ok(Origin::File(path.to_owned()));
+            return Ok(ImportOrigin::File(path.to_owned()));
         }
         if !remote.at.contains(':') {
             let why = format!(
@@ -108,16 +108,16 @@ impl Origin {
             );
             return Err(Failure::NotDone(why));
         }
-        let route = Box::new(route(remote)?);
+        let route = Box::new(remote_route(remote)?);
         Ok(match &remote.remote_token {
-            Some(token) => Origin::Backup(route, token.clone()),
-            None => Origin::Running(route, login(remote)?, Kind::RNacos),
+            Some(token) => ImportOrigin::Backup(route, token.clone()),
+            None => ImportOrigin::Running(route, remote_credentials(remote)?, Kind::RNacos),
         })
     }
 
     /// Checks the namespaces that the user selected from a running registry.
     pub(super) async fn check_namespaces(&self, wanted: &ImportFilter) -> Result<(), Failure> {
-        let Origin::Running(route, login, _) = self else {
+        let ImportOrigin::Running(route, login, _) = self else {
             return Ok(());
         };
         let mut client = Client::new(Transport::with_route((**route).clone(), login.clone())?);
@@ -131,7 +131,7 @@ impl Origin {
     /// Sends all items to `out`, or stops early if the receiver is dropped.
     pub(super) async fn read(&self, wanted: &ImportFilter, out: Sender<SourceEvent>) -> Result<(), Failure> {
         let read = match self {
-            Origin::Running(route, login, kind) => {
+            ImportOrigin::Running(route, login, kind) => {
                 let transport = Transport::with_route((**route).clone(), login.clone());
                 match transport {
                     Ok(transport) => {
@@ -140,24 +140,34 @@ impl Origin {
                     Err(error) => Err(error.into()),
                 }
             }
-            Origin::Backup(route, token) => match fetch_backup(route, token, Vec::new(), usize::MAX).await {
-                Ok(file) => read_blocking(out, move |each| read_transfer(&*file, each)).await,
-                Err(error) => Err(error.into()),
-            },
-            #[cfg(feature = "mysql")]
-            Origin::Mysql(url, login, zone) => {
-                migration::mysql::read(url, login.clone(), zone.clone(), engine::clock::wall_ms(), &out).await
+            ImportOrigin::Backup(route, token) => {
+                match fetch_backup(route, token, Vec::new(), usize::MAX).await {
+                    Ok(file) => read_blocking(out, move |each| read_transfer(&*file, each)).await,
+                    Err(error) => Err(error.into()),
+                }
             }
-            Origin::File(path) => {
+            #[cfg(feature = "mysql")]
+            ImportOrigin::Mysql(url, login, zone) => {
+                migration::mysql::read(
+                    url,
+                    remote_credentials.clone(),
+                    zone.clone(),
+                    engine::clock::wall_ms(),
+                    &out,
+                )
+                .await
+            }
+            ImportOrigin::File(path) => {
                 let path = path.clone();
                 read_blocking(out, move |each| read_file(&path, each)).await
             }
-            Origin::Folder(path) => {
+            ImportOrigin::Folder(path) => {
                 let path = path.clone();
                 read_blocking(out, move |each| read_data_dir(&path, each)).await
             }
-            Origin::Zip { file, namespace } => {
-                let (file, namespace, decrypts) = (file.clone(), namespace.clone(), wanted.decrypts());
+            ImportOrigin::Zip { file, namespace } => {
+                let (file, namespace, decrypts) =
+                    (file.clone(), namespace.clone(), wanted.imports_plaintext());
                 read_blocking(out, move |each| read_archive(&file, &namespace, decrypts, each)).await
             }
         };
@@ -177,7 +187,7 @@ impl Origin {
     }
 }
 
-pub(crate) fn route(remote: &Remote) -> Result<Route, Failure> {
+pub(crate) fn remote_route(remote: &Remote) -> Result<Route, Failure> {
     let url = client::nacos_url(&remote.at).map_err(ClientError::from)?;
     let files = TlsFiles {
         authorities: remote.remote_ca_file.clone(),
@@ -188,11 +198,11 @@ pub(crate) fn route(remote: &Remote) -> Result<Route, Failure> {
     Ok(Route {
         tls: tls.map_err(ClientError::from)?,
         proxy: proxy.map_err(ClientError::from)?,
-        ..Route::to(url)
+        ..Route::direct(url)
     })
 }
 
-pub(crate) fn login(remote: &Remote) -> Result<Credentials, Failure> {
+pub(crate) fn remote_credentials(remote: &Remote) -> Result<Credentials, Failure> {
     match (&remote.remote_token, &remote.remote_user, &remote.remote_password) {
         (Some(token), ..) => Ok(Credentials::Token(token.clone())),
         (None, Some(user), Some(password)) => Ok(Credentials::Password(user.clone(), vec![password.clone()])),

@@ -34,12 +34,12 @@ pub(crate) async fn open_for_http2(
     use tokio_util::either::Either;
 
     let opening = async {
-        let (socket, url) = (open(route).await?, &route.url);
+        let (socket, url) = (open_tcp_stream(route).await?, &route.url);
         let Some(tls) = route.tls.as_ref().filter(|_| url.is_tls) else {
             return Ok(Either::Left(socket));
         };
         let secured = tls.for_http2().connect(&url.host, socket).await;
-        Ok(Either::Right(secured.map_err(|why| unreachable(url, why))?))
+        Ok(Either::Right(secured.map_err(|why| unreachable_error(url, why))?))
     };
     with_connect_timeout(route, Box::pin(opening)).await
 }
@@ -47,7 +47,7 @@ pub(crate) async fn open_for_http2(
 async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
     let within = route.limits.connect;
     let late = |_| {
-        unreachable(
+        unreachable_error(
             &route.url,
             format!("connection timed out after {} s", within.as_secs()),
         )
@@ -58,9 +58,9 @@ async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output =
 async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let url = &route.url;
     let tls = route.tls.as_ref().filter(|_| url.is_tls);
-    let why = |why: String| unreachable(url, why);
+    let why = |why: String| unreachable_error(url, why);
     let Some(proxy) = &route.proxy else {
-        let socket = open(route).await?;
+        let socket = open_tcp_stream(route).await?;
         return match tls {
             None => http_handshake(socket).await.map_err(why),
             Some(tls) => http_handshake(tls.connect(&url.host, socket).await.map_err(why)?)
@@ -69,17 +69,17 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
         };
     };
     if let Ok(address) = url.host.parse::<IpAddr>()
-        && !route.rule.allows(address, url.port)
+        && !route.rule.allows_address(address, url.port)
     {
-        return Err(forbidden(url, address));
+        return Err(forbidden_address_error(url, address));
     }
-    let through = |why: String| unreachable(url, format!("proxy {}: {why}", proxy.authority()));
+    let through = |why: String| unreachable_error(url, format!("proxy {}: {why}", proxy.authority()));
     let socket = open_socket(&proxy.host, proxy.port).await;
     let socket = socket.map_err(|error| through(error.to_string()))?;
     match tls {
         None => http_handshake(socket).await.map_err(through),
         Some(tls) => {
-            let tunnel = tunnel(socket, url, proxy).await.map_err(through)?;
+            let tunnel = open_proxy_tunnel(socket, url, proxy).await.map_err(through)?;
             let secured = tls.connect(&url.host, tunnel).await.map_err(why)?;
             http_handshake(secured).await.map_err(why)
         }
@@ -87,8 +87,8 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
 }
 
 /// Connects to the first allowed address of the server that responds.
-async fn open(route: &Route) -> Result<TcpStream> {
-    open_with(route, resolve, connect_to).await
+async fn open_tcp_stream(route: &Route) -> Result<TcpStream> {
+    open_with_resolver(route, resolve, connect_tcp).await
 }
 
 /// Connects to the first address of a host that responds. The caller applies the timeout.
@@ -96,22 +96,22 @@ async fn open(route: &Route) -> Result<TcpStream> {
 /// # Errors
 /// The host has no address, or all addresses refuse the connection.
 pub async fn open_socket(host: &str, port: u16) -> io::Result<TcpStream> {
-    connect_first_responding(resolve(host.to_owned(), port).await?, connect_to).await
+    connect_first_responding(resolve(host.to_owned(), port).await?, connect_tcp).await
 }
 
 async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
     Ok(lookup_host((host, port)).await?.collect())
 }
 
-async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
+async fn connect_tcp(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = TcpStream::connect(address).await?;
     socket.set_nodelay(true)?;
     Ok(socket)
 }
 
-/// Like [`open`], with custom functions to resolve and to connect. The name is resolved once. Each address is checked,
+/// Like [`open_tcp_stream`], with custom functions to resolve and to connect. The name is resolved once. Each address is checked,
 /// and the connection goes to exactly the checked address.
-async fn open_with<Socket, Resolved, Opened>(
+async fn open_with_resolver<Socket, Resolved, Opened>(
     route: &Route,
     resolve: impl FnOnce(String, u16) -> Resolved,
     connect: impl Fn(SocketAddr) -> Opened,
@@ -122,14 +122,14 @@ where
 {
     let url = &route.url;
     let found = resolve(url.host.clone(), url.port).await;
-    let found = found.map_err(|error| unreachable(url, error.to_string()))?;
-    let is_allowed = |at: &SocketAddr| route.rule.allows(at.ip(), at.port());
+    let found = found.map_err(|error| unreachable_error(url, error.to_string()))?;
+    let is_allowed = |at: &SocketAddr| route.rule.allows_address(at.ip(), at.port());
     let (allowed, refused): (Vec<_>, Vec<_>) = found.into_iter().partition(is_allowed);
     if let (None, Some(at)) = (allowed.first(), refused.first()) {
-        return Err(forbidden(url, at.ip()));
+        return Err(forbidden_address_error(url, at.ip()));
     }
     let opened = connect_first_responding(allowed, connect).await;
-    opened.map_err(|error| unreachable(url, error.to_string()))
+    opened.map_err(|error| unreachable_error(url, error.to_string()))
 }
 
 /// Alternates between IPv4 and IPv6, because a network that drops packets for one address often drops them for the
@@ -157,7 +157,7 @@ where
 }
 
 /// Requests a tunnel to the server from the proxy.
-async fn tunnel(
+async fn open_proxy_tunnel(
     socket: TcpStream,
     url: &Url,
     proxy: &Url,
@@ -171,7 +171,7 @@ async fn tunnel(
         .uri(url.authority())
         .header(HOST, url.authority());
     if let Some(login) = &proxy.login {
-        request = request.header(PROXY_AUTHORIZATION, login.basic());
+        request = request.header(PROXY_AUTHORIZATION, login.basic_auth_header());
     }
     let request = request.body(Empty::new()).map_err(|error| error.to_string())?;
     let answer = sender
@@ -196,12 +196,12 @@ async fn http_handshake(
     Ok(sender)
 }
 
-fn unreachable(url: &Url, why: String) -> HttpError {
+fn unreachable_error(url: &Url, why: String) -> HttpError {
     let server = url.authority();
     HttpError::Unreachable { server, why }
 }
 
-fn forbidden(url: &Url, address: IpAddr) -> HttpError {
+fn forbidden_address_error(url: &Url, address: IpAddr) -> HttpError {
     let server = url.authority();
     HttpError::Forbidden { server, address }
 }
@@ -227,11 +227,11 @@ mod tests {
 
     /// The addresses that would be contacted if the URL's host resolved to `has`. The test stubs name resolution and
     /// records each address instead of connecting.
-    async fn contacted(has: &[&str]) -> (Vec<String>, HttpError) {
+    async fn contacted_addresses(has: &[&str]) -> (Vec<String>, HttpError) {
         let forbidden = FORBIDDEN_ADDRESSES.map(|text| text.parse::<std::net::IpAddr>().expect("an address"));
         let route = Route {
             rule: AddressRule::new(move |address, _| !forbidden.contains(&address)),
-            ..Route::to(Url::parse("http://receiver.example:80").expect("a URL"))
+            ..Route::direct(Url::parse("http://receiver.example:80").expect("a URL"))
         };
         let resolve = |host: String, port: u16| {
             assert_eq!((&*host, port), ("receiver.example", 80));
@@ -244,18 +244,20 @@ mod tests {
             noted.lock().expect("the list").push(address.ip().to_string());
             async { Err::<(), _>(io::Error::other("noted")) }
         };
-        let error = open_with(&route, resolve, connect).await.expect_err("no socket");
+        let error = open_with_resolver(&route, resolve, connect)
+            .await
+            .expect_err("no socket");
         (noted.into_inner().expect("the list"), error)
     }
 
     #[tokio::test]
     async fn only_allowed_addresses_are_contacted() {
         for address in FORBIDDEN_ADDRESSES {
-            let (contacted, error) = contacted(&[address]).await;
+            let (contacted, error) = contacted_addresses(&[address]).await;
             assert_eq!(contacted, Vec::<String>::new(), "{address}");
             assert!(matches!(error, HttpError::Forbidden { .. }), "{address}: {error}");
         }
-        let (contacted, error) = contacted(&FORBIDDEN_ADDRESSES).await;
+        let (contacted, error) = contacted_addresses(&FORBIDDEN_ADDRESSES).await;
         assert_eq!(contacted, Vec::<String>::new());
         assert!(matches!(error, HttpError::Forbidden { .. }), "{error}");
     }
@@ -283,11 +285,11 @@ mod tests {
     async fn host_with_two_addresses_uses_allowed_one() {
         for address in FORBIDDEN_ADDRESSES {
             for both in [[address, "10.0.0.1"], ["10.0.0.1", address]] {
-                assert_eq!(contacted(&both).await.0, ["10.0.0.1"], "{both:?}");
+                assert_eq!(contacted_addresses(&both).await.0, ["10.0.0.1"], "{both:?}");
             }
         }
         assert_eq!(
-            contacted(&["10.0.0.1", "10.0.0.2"]).await.0,
+            contacted_addresses(&["10.0.0.1", "10.0.0.2"]).await.0,
             ["10.0.0.1", "10.0.0.2"]
         );
     }

@@ -37,7 +37,10 @@ impl TlsFiles {
         match (&self.certificate, &self.key) {
             (None, None) => Ok(None),
             (Some(certificate), key) => Ok(Some((certificate, key.as_ref().unwrap_or(certificate)))),
-            (None, Some(key)) => Err(unusable(key, "cannot use a key without its certificate")),
+            (None, Some(key)) => Err(invalid_file_error(
+                key,
+                "cannot use a key without its certificate",
+            )),
         }
     }
 }
@@ -63,7 +66,7 @@ impl Tls {
     /// # Errors
     /// There are no valid CA certificates, or the client certificate or key is invalid.
     pub fn new(files: &TlsFiles) -> Result<Tls> {
-        let trust = trust(files)?;
+        let trust = load_trust_verifier(files)?;
         let config = ClientConfig::builder()
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(trust.clone()));
@@ -77,7 +80,7 @@ impl Tls {
                         "the certificate cannot be used with the private key in {}: {error}",
                         key.display()
                     );
-                    unusable(certificate, why)
+                    invalid_file_error(certificate, why)
                 })?
             }
         };
@@ -95,11 +98,11 @@ impl Tls {
 
     /// Like [`Tls::config`], for a library that cannot pass this IP address as the server name. The certificate must
     /// match the address, regardless of the name that the library passes.
-    pub fn config_for(&self, address: IpAddr) -> Arc<ClientConfig> {
+    pub fn config_for_ip(&self, address: IpAddr) -> Arc<ClientConfig> {
         let mut config = ClientConfig::clone(self.connector.config());
         // Sessions would be cached under the name that the library passes.
         config.resumption = Resumption::disabled();
-        let trust = self.trust.only(address.into());
+        let trust = self.trust.with_required_name(address.into());
         config.dangerous().set_certificate_verifier(Arc::new(trust));
         Arc::new(config)
     }
@@ -125,10 +128,10 @@ impl Tls {
     }
 }
 
-fn trust(files: &TlsFiles) -> Result<TrustVerifier> {
+fn load_trust_verifier(files: &TlsFiles) -> Result<TrustVerifier> {
     match &files.authorities {
         Some(file) => TrustVerifier::new(certificates(file)?)
-            .ok_or_else(|| unusable(file, "the file contains no valid CA certificate")),
+            .ok_or_else(|| invalid_file_error(file, "the file contains no valid CA certificate")),
         None => {
             TrustVerifier::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority)
         }
@@ -138,9 +141,9 @@ fn trust(files: &TlsFiles) -> Result<TrustVerifier> {
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     let found = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect::<std::result::Result<Vec<_>, _>>)
-        .map_err(|error| unusable(path, error))?;
+        .map_err(|error| invalid_file_error(path, error))?;
     if found.is_empty() {
-        return Err(unusable(path, "the file contains no PEM certificate"));
+        return Err(invalid_file_error(path, "the file contains no PEM certificate"));
     }
     Ok(found)
 }
@@ -150,16 +153,16 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
         let text = std::fs::read_to_string(path).unwrap_or_default();
         if text.contains("ENCRYPTED") {
             let why = "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
-            return unusable(path, why);
+            return invalid_file_error(path, why);
         }
         match error {
-            pem::Error::NoItemsFound => unusable(path, "the file contains no PEM private key"),
-            error => unusable(path, error),
+            pem::Error::NoItemsFound => invalid_file_error(path, "the file contains no PEM private key"),
+            error => invalid_file_error(path, error),
         }
     })
 }
 
-fn unusable(path: &Path, why: impl std::fmt::Display) -> HttpError {
+fn invalid_file_error(path: &Path, why: impl std::fmt::Display) -> HttpError {
     HttpError::File {
         path: path.to_owned(),
         why: why.to_string(),

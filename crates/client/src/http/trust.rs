@@ -37,7 +37,7 @@ impl TrustVerifier {
     }
 
     /// Trusts only a server with this name.
-    pub(super) fn only(&self, name: ServerName<'static>) -> TrustVerifier {
+    pub(super) fn with_required_name(&self, name: ServerName<'static>) -> TrustVerifier {
         TrustVerifier {
             name: Some(name),
             ..self.clone()

@@ -28,7 +28,7 @@ pub struct UrlCredentials(Vec<u8>, Option<String>);
 
 impl UrlCredentials {
     /// The credentials as written in the URL, if they contain escapes.
-    pub(super) fn undecoded(&self) -> Option<UrlCredentials> {
+    pub(super) fn without_percent_decoding(&self) -> Option<UrlCredentials> {
         Some(UrlCredentials(self.1.clone()?.into_bytes(), None))
     }
 
@@ -40,7 +40,7 @@ impl UrlCredentials {
     }
 
     /// The header value for Basic authentication (RFC 7617).
-    pub fn basic(&self) -> HeaderValue {
+    pub fn basic_auth_header(&self) -> HeaderValue {
         let value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(&self.0)));
         let mut value = value.expect("base64 is allowed in headers");
         value.set_sensitive(true);

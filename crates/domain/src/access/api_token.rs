@@ -11,7 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
 /// Prefix of all tokens, so that users and secret scanners can recognise them.
-const PREFIX: &str = "rnacos_";
+const API_TOKEN_PREFIX: &str = "rnacos_";
 
 /// SHA-256 of a token.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -25,25 +25,25 @@ impl fmt::Debug for TokenHash {
 
 impl TokenHash {
     /// Hashes a token sent by a client; `None` if the string is not an API token.
-    pub fn of(token: &str) -> Option<TokenHash> {
+    pub fn from_token(token: &str) -> Option<TokenHash> {
         token
-            .starts_with(PREFIX)
+            .starts_with(API_TOKEN_PREFIX)
             .then(|| TokenHash(Sha256::digest(token).into()))
     }
 
     /// Decodes a stored hash.
-    pub fn stored(bytes: &[u8]) -> Option<TokenHash> {
+    pub fn from_stored_bytes(bytes: &[u8]) -> Option<TokenHash> {
         bytes.try_into().ok().map(TokenHash)
     }
 }
 
 /// Returns the user name that represents the API token `name`, for example in the audit log.
-pub(super) fn named(name: &str) -> String {
+pub(super) fn token_user_name(name: &str) -> String {
     format!("{TOKEN_USER_PREFIX}{name}")
 }
 
 /// Extracts the token name from the user name of a token; empty for a regular user.
-pub fn name_of(named: &str) -> &str {
+pub fn token_name_from_user_name(named: &str) -> &str {
     named.strip_prefix(TOKEN_USER_PREFIX).unwrap_or_default()
 }
 
@@ -51,7 +51,10 @@ const TOKEN_USER_PREFIX: &str = "token ";
 
 /// Generates a token.
 pub fn new_token() -> String {
-    format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>()))
+    format!(
+        "{API_TOKEN_PREFIX}{}",
+        URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>())
+    )
 }
 
 /// Stored data of a token.
@@ -76,10 +79,10 @@ mod tests {
     #[test]
     fn tokens_are_unique_and_recognised_by_prefix() {
         let (one, other) = (new_token(), new_token());
-        assert_eq!(one.len(), PREFIX.len() + 43);
-        assert_ne!(TokenHash::of(&one), TokenHash::of(&other));
-        assert_eq!(TokenHash::of(&one), TokenHash::of(&one.clone()));
-        assert_eq!(TokenHash::of("eyJhbGciOiJIUzI1NiJ9.e30.x"), None);
-        assert_eq!(TokenHash::stored(&[0; 31]), None);
+        assert_eq!(one.len(), API_TOKEN_PREFIX.len() + 43);
+        assert_ne!(TokenHash::from_token(&one), TokenHash::from_token(&other));
+        assert_eq!(TokenHash::from_token(&one), TokenHash::from_token(&one.clone()));
+        assert_eq!(TokenHash::from_token("eyJhbGciOiJIUzI1NiJ9.e30.x"), None);
+        assert_eq!(TokenHash::from_stored_bytes(&[0; 31]), None);
     }
 }

@@ -4,7 +4,7 @@ use super::TokenError;
 
 /// Reason why a request is denied. The messages match those of Nacos, because tools compare them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Denied {
+pub enum AccessDenied {
     /// There are no credentials, the user does not exist, or the password is wrong.
     #[error("user not found!")]
     NoUser,
@@ -47,9 +47,12 @@ pub enum Denied {
     Starting,
 }
 
-impl Denied {
+impl AccessDenied {
     /// True if the same request may succeed later, or on another node.
     pub fn is_temporary(self) -> bool {
-        matches!(self, Denied::Starting | Denied::CompanySilent | Denied::NotStored)
+        matches!(
+            self,
+            AccessDenied::Starting | AccessDenied::CompanySilent | AccessDenied::NotStored
+        )
     }
 }

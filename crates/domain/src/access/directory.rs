@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::api_token::{ApiToken, TokenHash, name_of, named};
+use super::api_token::{ApiToken, TokenHash, token_name_from_user_name, token_user_name};
 use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
-use super::resource::{Action, Actions, Kind, Resource, normal};
+use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
 use super::secrets::{SecretsChange, TokenSecrets};
 use super::visible::VisibilityFilter;
 use crate::model::wildcard::matches;
 
 /// The role with all permissions.
-pub const ADMINISTRATOR: &str = "ROLE_ADMIN";
+pub const ADMINISTRATOR_ROLE: &str = "ROLE_ADMIN";
 
 /// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps (the names
 /// are reference-counted), which takes about 1 ms at this size.
@@ -57,7 +57,7 @@ impl User {
 
 /// A requested change to users, roles, permissions, API tokens or signing secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Edit {
+pub enum DirectoryEdit {
     /// Creates the first administrator. Rejected if the cluster has ever had one.
     Begin {
         /// Name of the user.
@@ -233,7 +233,7 @@ pub enum DirectoryChange {
 }
 
 /// A pattern of resources and the allowed actions.
-type Rule = (Arc<str>, Actions);
+type PermissionRule = (Arc<str>, Actions);
 
 /// Users, roles and permissions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -243,7 +243,7 @@ pub struct Directory {
     /// on a change.
     roles: BTreeMap<Arc<str>, Arc<BTreeSet<Arc<str>>>>,
     /// The permissions of each role that has any: resource and actions.
-    permissions: BTreeMap<Arc<str>, Arc<BTreeSet<Rule>>>,
+    permissions: BTreeMap<Arc<str>, Arc<BTreeSet<PermissionRule>>>,
     begun: bool,
     secret: Option<Arc<str>>,
     /// Secrets besides `secret`.
@@ -266,79 +266,104 @@ impl Directory {
     ///
     /// # Errors
     /// See [`DirectoryError`].
-    pub fn decide(&self, edit: &Edit, index: u64) -> Result<Vec<DirectoryChange>, DirectoryError> {
+    pub fn compute_changes(
+        &self,
+        edit: &DirectoryEdit,
+        index: u64,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         match edit {
-            Edit::Begin { user, password } if !self.begun => Ok(begin(user, password, index)),
-            Edit::Begin { .. } => Err(DirectoryError::Begun),
-            Edit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
+            DirectoryEdit::Begin { user, password } if !self.begun => {
+                Ok(first_administrator_changes(user, password, index))
+            }
+            DirectoryEdit::Begin { .. } => Err(DirectoryError::Begun),
+            DirectoryEdit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
                 Err(DirectoryError::Exists)
             }
-            Edit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => Err(DirectoryError::TooMany),
-            Edit::CreateUser { user, password } => Ok(vec![DirectoryChange::User(
+            DirectoryEdit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => {
+                Err(DirectoryError::TooMany)
+            }
+            DirectoryEdit::CreateUser { user, password } => Ok(vec![DirectoryChange::User(
                 user.as_ref().into(),
                 Some(User::new(password.clone(), index)),
             )]),
-            Edit::SetPassword {
+            DirectoryEdit::SetPassword {
                 user,
                 password,
                 keep_tokens,
             } => self.set_password(user, password, *keep_tokens, index),
-            Edit::DeleteUser(user) => self.delete_user(user),
-            Edit::Bind { role, user } => self.bind(role, user),
-            Edit::Unbind { role, user } => self.unbind(role, user),
-            Edit::DeleteRole(role) => {
+            DirectoryEdit::DeleteUser(user) => self.delete_user(user),
+            DirectoryEdit::Bind { role, user } => self.bind_role(role, user),
+            DirectoryEdit::Unbind { role, user } => self.unbind_role(role, user),
+            DirectoryEdit::DeleteRole(role) => {
                 self.ensure_administrator_remains(role, |_| false)?;
-                let users = self.users_of(role).map(|user| binding(role, user, false));
-                let permissions = self.permissions_of(role);
+                let users = self
+                    .users_with_role(role)
+                    .map(|user| binding_change(role, user, false));
+                let permissions = self.role_permissions(role);
                 Ok(users
-                    .chain(permissions.map(|(resource, actions)| permission(role, resource, actions, false)))
+                    .chain(
+                        permissions
+                            .map(|(resource, actions)| permission_change(role, resource, actions, false)),
+                    )
                     .collect())
             }
-            Edit::Grant {
+            DirectoryEdit::Grant {
                 role,
                 resource,
                 actions,
                 is_mapped,
             } => {
-                if !is_mapped && self.users_of(role).next().is_none() {
+                if !is_mapped && self.users_with_role(role).next().is_none() {
                     return Err(DirectoryError::NoRole);
                 }
                 if self.permissions().count() >= ENTRIES_MAX {
                     return Err(DirectoryError::TooMany);
                 }
-                Ok(vec![permission(role, &normal(resource), *actions, true)])
+                Ok(vec![permission_change(
+                    role,
+                    &normalize_pattern(resource),
+                    *actions,
+                    true,
+                )])
             }
-            Edit::Revoke {
+            DirectoryEdit::Revoke {
                 role,
                 resource,
                 actions,
-            } => Ok(vec![permission(role, &normal(resource), *actions, false)]),
-            Edit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
-            Edit::KeepSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
-            Edit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
-            Edit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
-            Edit::CreateToken { name, token } => self.create_token(name, token),
-            Edit::RevokeToken(name) => Ok(match self.tokens.get_key_value(name.as_ref()) {
+            } => Ok(vec![permission_change(
+                role,
+                &normalize_pattern(resource),
+                *actions,
+                false,
+            )]),
+            DirectoryEdit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
+            DirectoryEdit::KeepSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
+            DirectoryEdit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
+            DirectoryEdit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
+            DirectoryEdit::CreateToken { name, token } => self.create_token(name, token),
+            DirectoryEdit::RevokeToken(name) => Ok(match self.tokens.get_key_value(name.as_ref()) {
                 Some((name, _)) => vec![DirectoryChange::Token(Arc::clone(name), None)],
                 None => Vec::new(),
             }),
-            Edit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
-            Edit::ForgetSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
-            Edit::ForgetSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
+            DirectoryEdit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
+            DirectoryEdit::ForgetSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
+            DirectoryEdit::ForgetSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
                 self.secrets.without_expired(*now_s),
             ))]),
-            Edit::CompanyLogin(login) => self.external_login(login, index),
-            Edit::CompanyAnswer { account, login_ms } => self.record_account_status(account, *login_ms),
-            Edit::Link { user, account } => self.link(user, account, index),
-            Edit::LockUser { user, locked } => self.lock_user(user, *locked, index),
+            DirectoryEdit::CompanyLogin(login) => self.external_login(login, index),
+            DirectoryEdit::CompanyAnswer { account, login_ms } => {
+                self.record_account_status(account, *login_ms)
+            }
+            DirectoryEdit::Link { user, account } => self.link_external_account(user, account, index),
+            DirectoryEdit::LockUser { user, locked } => self.lock_user(user, *locked, index),
         }
     }
 
-    fn unbind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+    fn unbind_role(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
         self.ensure_administrator_remains(role, |one| one != user)?;
         let has = self.has_binding(user, role);
         Ok(if has {
-            vec![binding(role, user, false)]
+            vec![binding_change(role, user, false)]
         } else {
             Vec::new()
         })
@@ -351,7 +376,7 @@ impl Directory {
         // Without an administrator there are no tokens, and the set-up code in the logs depends on the secret.
         let is_replaced = self.begun || self.secret.is_none();
         let before = self.secret.as_ref().filter(|_| is_replaced);
-        let after = self.secrets.changed(change, before, index);
+        let after = self.secrets.with_change_applied(change, before, index);
         let mut changes = vec![DirectoryChange::Secrets(Arc::new(after))];
         if is_replaced {
             changes.push(DirectoryChange::Secret(change.made.as_ref().into()));
@@ -364,7 +389,7 @@ impl Directory {
             return Err(DirectoryError::Exists);
         }
         let role = &*token.role;
-        let has_role = self.users_of(role).next().is_some() || self.permissions.contains_key(role);
+        let has_role = self.users_with_role(role).next().is_some() || self.permissions.contains_key(role);
         if !has_role {
             return Err(DirectoryError::NoRole);
         }
@@ -397,11 +422,14 @@ impl Directory {
         let (name, _) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
         self.ensure_other_administrator(user)?;
         let mut changes = vec![DirectoryChange::User(Arc::clone(name), None)];
-        changes.extend(self.bound_roles(user).map(|role| binding(role, user, false)));
+        changes.extend(
+            self.bound_roles(user)
+                .map(|role| binding_change(role, user, false)),
+        );
         Ok(changes)
     }
 
-    fn bind(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+    fn bind_role(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
         if !self.users.contains_key(user) {
             return Err(DirectoryError::NoUser);
         }
@@ -411,12 +439,12 @@ impl Directory {
         if self.bindings().count() >= ENTRIES_MAX {
             return Err(DirectoryError::TooMany);
         }
-        Ok(vec![binding(role, user, true)])
+        Ok(vec![binding_change(role, user, true)])
     }
 
     /// Rejects a change that would remove this user as the last administrator.
     pub(super) fn ensure_other_administrator(&self, user: &str) -> Result<(), DirectoryError> {
-        self.ensure_administrator_remains(ADMINISTRATOR, |one| one != user)
+        self.ensure_administrator_remains(ADMINISTRATOR_ROLE, |one| one != user)
     }
 
     /// Rejects a change that would leave no administrator. `stays` returns whether a user keeps the role. Only users
@@ -430,25 +458,27 @@ impl Directory {
             let user = self.users.get(*name);
             user.is_none_or(|user| user.company.is_none() && !user.locked)
         };
-        let mut administrators = self.users_of(ADMINISTRATOR).filter(counts).peekable();
-        if role != ADMINISTRATOR || administrators.peek().is_none() || administrators.any(stays) {
+        let mut administrators = self.users_with_role(ADMINISTRATOR_ROLE).filter(counts).peekable();
+        if role != ADMINISTRATOR_ROLE || administrators.peek().is_none() || administrators.any(stays) {
             return Ok(());
         }
         Err(DirectoryError::LastAdministrator)
     }
 
-    /// Applies a change returned by [`Directory::decide`] or read from a stored row.
-    pub fn take(&mut self, change: DirectoryChange) {
+    /// Applies a change returned by [`Directory::compute_changes`] or read from a stored row.
+    pub fn apply_change(&mut self, change: DirectoryChange) {
         match change {
             DirectoryChange::User(name, user) => self.apply_user(name, user),
-            DirectoryChange::Binding { role, user, there } => change_set(&mut self.roles, user, role, there),
+            DirectoryChange::Binding { role, user, there } => {
+                update_set_membership(&mut self.roles, user, role, there)
+            }
             DirectoryChange::Permission {
                 role,
                 resource,
                 actions,
                 there,
             } => {
-                change_set(&mut self.permissions, role, (resource, actions), there);
+                update_set_membership(&mut self.permissions, role, (resource, actions), there);
             }
             DirectoryChange::Begun => self.begun = true,
             DirectoryChange::Secret(secret) => self.secret = Some(secret),
@@ -456,7 +486,7 @@ impl Directory {
             DirectoryChange::LoginsRequired(required) => self.logins_required = required,
             DirectoryChange::Revision(revision) => self.revision = revision,
             DirectoryChange::Token(name, Some(token)) => {
-                self.token_names.insert(token.hash, named(&name).into());
+                self.token_names.insert(token.hash, token_user_name(&name).into());
                 self.tokens.insert(name, Arc::new(token));
             }
             DirectoryChange::Token(name, None) => {
@@ -531,9 +561,9 @@ impl Directory {
         self.users.get_key_value(name)
     }
 
-    /// Returns whether the user has the role [`ADMINISTRATOR`], bound directly or mapped from external groups.
+    /// Returns whether the user has the role [`ADMINISTRATOR_ROLE`], bound directly or mapped from external groups.
     pub fn is_administrator(&self, user: &str) -> bool {
-        self.has_role(user, ADMINISTRATOR)
+        self.has_role(user, ADMINISTRATOR_ROLE)
     }
 
     /// Returns whether the user is the last administrator who can log in locally, and so must keep the role.
@@ -546,8 +576,8 @@ impl Directory {
         self.roles.get(user).is_some_and(|roles| roles.contains(role))
     }
 
-    /// Returns whether one of the roles permits the action. The role [`ADMINISTRATOR`] permits everything.
-    pub fn permits<'r>(
+    /// Returns whether one of the roles permits the action. The role [`ADMINISTRATOR_ROLE`] permits everything.
+    pub fn permits_action<'r>(
         &self,
         roles: impl Iterator<Item = &'r str>,
         resource: &Resource<'_>,
@@ -565,18 +595,19 @@ impl Directory {
     ) -> Option<(&'r str, &str)> {
         let mut text = None;
         roles.find_map(|role| {
-            if role == ADMINISTRATOR {
+            if role == ADMINISTRATOR_ROLE {
                 return Some((role, "*"));
             }
-            let rule = self.permissions_of(role).find(|(pattern, actions)| {
-                actions.allow(action) && matches(pattern, text.get_or_insert_with(|| resource.to_string()))
+            let rule = self.role_permissions(role).find(|(pattern, actions)| {
+                actions.includes_action(action)
+                    && matches(pattern, text.get_or_insert_with(|| resource.to_string()))
             });
             rule.map(|(pattern, _)| (role, pattern))
         })
     }
 
     /// The resources of a kind that these roles may read, in one namespace or in all. `None` if there are none.
-    pub fn visible<'r>(
+    pub fn visibility_filter<'r>(
         &self,
         roles: impl Iterator<Item = &'r str>,
         kind: Kind,
@@ -584,7 +615,7 @@ impl Directory {
     ) -> Option<VisibilityFilter> {
         let mut rules = Vec::new();
         for role in roles {
-            if role == ADMINISTRATOR {
+            if role == ADMINISTRATOR_ROLE {
                 return Some(VisibilityFilter::everything());
             }
             rules.extend(
@@ -594,7 +625,7 @@ impl Directory {
                     .flat_map(|rules| rules.iter()),
             );
         }
-        VisibilityFilter::by(
+        VisibilityFilter::from_permissions(
             rules.into_iter().map(|(pattern, actions)| (pattern, *actions)),
             kind,
             namespace,
@@ -619,7 +650,7 @@ impl Directory {
 
     /// The API token that appears under this user name.
     pub fn token_by_user_name(&self, named: &str) -> Option<&ApiToken> {
-        self.token(name_of(named))
+        self.token(token_name_from_user_name(named))
     }
 
     /// API tokens by name.
@@ -654,7 +685,7 @@ impl Directory {
     }
 
     /// All roles of a user: those bound directly, then those mapped from external groups.
-    pub fn roles_of(&self, user: &str) -> impl Iterator<Item = &str> {
+    pub fn user_roles(&self, user: &str) -> impl Iterator<Item = &str> {
         let given = self.roles.get(user);
         let mapped = self
             .mapped_roles(user)
@@ -664,7 +695,7 @@ impl Directory {
 
     /// Whether a user has a role, bound directly or mapped.
     pub fn has_role(&self, user: &str, role: &str) -> bool {
-        self.roles_of(user).any(|own| own == role)
+        self.user_roles(user).any(|own| own == role)
     }
 
     /// The roles bound directly to a user.
@@ -688,13 +719,13 @@ impl Directory {
     }
 
     /// The users that have a role.
-    pub fn users_of(&self, role: &str) -> impl Iterator<Item = &str> {
+    pub fn users_with_role(&self, role: &str) -> impl Iterator<Item = &str> {
         let all = self.roles.iter().filter(move |(_, roles)| roles.contains(role));
         all.map(|(user, _)| user.as_ref())
     }
 
     /// The permissions of a role: resource pattern and actions.
-    pub fn permissions_of(&self, role: &str) -> impl Iterator<Item = (&str, Actions)> {
+    pub fn role_permissions(&self, role: &str) -> impl Iterator<Item = (&str, Actions)> {
         let rules = self
             .permissions
             .get(role)
@@ -705,7 +736,7 @@ impl Directory {
 }
 
 /// Adds a value to the set of a key or removes it. A key with an empty set is removed.
-fn change_set<T: Ord + Clone>(
+fn update_set_membership<T: Ord + Clone>(
     sets: &mut BTreeMap<Arc<str>, Arc<BTreeSet<T>>>,
     key: Arc<str>,
     value: T,
@@ -722,15 +753,15 @@ fn change_set<T: Ord + Clone>(
 }
 
 /// The changes that create the first administrator.
-fn begin(user: &str, password: &PasswordHash, index: u64) -> Vec<DirectoryChange> {
+fn first_administrator_changes(user: &str, password: &PasswordHash, index: u64) -> Vec<DirectoryChange> {
     vec![
         DirectoryChange::User(user.into(), Some(User::new(password.clone(), index))),
-        binding(ADMINISTRATOR, user, true),
+        binding_change(ADMINISTRATOR_ROLE, user, true),
         DirectoryChange::Begun,
     ]
 }
 
-fn binding(role: &str, user: &str, there: bool) -> DirectoryChange {
+fn binding_change(role: &str, user: &str, there: bool) -> DirectoryChange {
     DirectoryChange::Binding {
         role: role.into(),
         user: user.into(),
@@ -738,7 +769,7 @@ fn binding(role: &str, user: &str, there: bool) -> DirectoryChange {
     }
 }
 
-fn permission(role: &str, resource: &str, actions: Actions, there: bool) -> DirectoryChange {
+fn permission_change(role: &str, resource: &str, actions: Actions, there: bool) -> DirectoryChange {
     DirectoryChange::Permission {
         role: role.into(),
         resource: resource.into(),

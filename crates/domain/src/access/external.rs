@@ -55,7 +55,7 @@ pub struct ExternalLogin {
 
 impl ExternalUser {
     /// Returns whether `other` has the same data, so that the login need not be stored.
-    pub fn is_same(&self, other: &ExternalUser) -> bool {
+    pub fn has_same_login_data(&self, other: &ExternalUser) -> bool {
         (&self.account, &self.roles, self.lacks_groups) == (&other.account, &other.roles, other.lacks_groups)
             && self.has_left == other.has_left
     }
@@ -68,7 +68,7 @@ impl Directory {
     }
 
     /// Login source of a user: [`LDAP`] or the URL of a provider. `None` for a local password.
-    pub fn source_of(&self, user: &str) -> Option<&Arc<str>> {
+    pub fn login_source(&self, user: &str) -> Option<&Arc<str>> {
         // Fast path: most clusters have no external users, and this is called for every config change.
         if self.accounts.is_empty() {
             return None;
@@ -114,7 +114,7 @@ impl Directory {
         if before
             .company
             .as_ref()
-            .is_some_and(|stored| stored.is_same(&login.company))
+            .is_some_and(|stored| stored.has_same_login_data(&login.company))
         {
             return Ok(Vec::new());
         }
@@ -146,7 +146,7 @@ impl Directory {
     }
 
     /// Links a user to an external account and disables its password.
-    pub(super) fn link(
+    pub(super) fn link_external_account(
         &self,
         user: &str,
         account: &Account,

@@ -10,7 +10,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of a token, in bytes.
-const BYTES_MAX: usize = 64 << 10;
+const JWT_BYTES_MAX: usize = 64 << 10;
 
 /// A token whose signature has not been verified.
 #[derive(Debug)]
@@ -40,12 +40,12 @@ pub struct JwtHeader {
 impl<'t> Jwt<'t> {
     /// Splits a token into its parts. `None` if the string is not a token.
     pub fn parse(token: &'t str) -> Option<Jwt<'t>> {
-        if token.len() > BYTES_MAX {
+        if token.len() > JWT_BYTES_MAX {
             return None;
         }
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
-        let header: JwtHeader = decoded(header)?;
+        let header: JwtHeader = decode_json_part(header)?;
         (header.crit.is_none() && !claims.contains('.')).then_some(Jwt {
             header,
             signed: signed.as_bytes(),
@@ -56,7 +56,7 @@ impl<'t> Jwt<'t> {
 
     /// Deserializes the claims. `None` if they do not match `T`.
     pub fn claims<T: DeserializeOwned>(&self) -> Option<T> {
-        decoded(self.claims)
+        decode_json_part(self.claims)
     }
 }
 
@@ -71,6 +71,6 @@ pub(super) fn encode(algorithm: &str, claims: &impl Serialize, sign: impl Fn(&[u
     format!("{signed}.{signature}")
 }
 
-fn decoded<T: DeserializeOwned>(part: &str) -> Option<T> {
+fn decode_json_part<T: DeserializeOwned>(part: &str) -> Option<T> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use sha2::{Digest, Sha256};
 
 /// Cost of a new hash, as a power of two: about 50 ms on one core. Nacos uses the same value.
-const COST: u32 = 10;
+const BCRYPT_COST: u32 = 10;
 
 /// Maximum cost of a hash from another registry: about a second on one core.
 const IMPORTED_COST_MAX: u32 = 14;
@@ -18,7 +18,7 @@ const BYTES_MAX: usize = 72;
 const LENGTH_MIN: usize = 8;
 
 /// Passwords that are always rejected: the defaults of Nacos and r-nacos, and the most common guesses.
-const WELL_KNOWN: &[&str] = &[
+const WELL_KNOWN_PASSWORDS: &[&str] = &[
     "nacos",
     "admin",
     "password",
@@ -63,9 +63,9 @@ impl PasswordHash {
     ///
     /// # Errors
     /// The password is empty or too long.
-    pub fn of(password: &str) -> Result<PasswordHash, PasswordError> {
+    pub fn from_password(password: &str) -> Result<PasswordHash, PasswordError> {
         PasswordHash::check_size(password)?;
-        let hash = bcrypt::hash(password, COST).map_err(|_cause| PasswordError::NoRandom)?;
+        let hash = bcrypt::hash(password, BCRYPT_COST).map_err(|_cause| PasswordError::NoRandom)?;
         Ok(PasswordHash(hash.into()))
     }
 
@@ -84,7 +84,7 @@ impl PasswordHash {
     }
 
     /// Wraps an existing hash created by this server or by Nacos.
-    pub fn stored(hash: &str) -> PasswordHash {
+    pub fn from_stored_hash(hash: &str) -> PasswordHash {
         PasswordHash(hash.into())
     }
 
@@ -97,7 +97,7 @@ impl PasswordHash {
     ///
     /// # Errors
     /// The value is not a bcrypt hash, or its cost would make logins too slow.
-    pub fn imported(hash: &str) -> Result<PasswordHash, PasswordError> {
+    pub fn from_imported_hash(hash: &str) -> Result<PasswordHash, PasswordError> {
         let parts: Result<bcrypt::HashParts, _> = hash.parse();
         match parts {
             Ok(parts) if parts.get_cost() <= IMPORTED_COST_MAX => Ok(PasswordHash(hash.into())),
@@ -126,11 +126,11 @@ impl PasswordHash {
     ///
     /// # Errors
     /// The password is too easy to guess.
-    pub fn check_new(password: &str) -> Result<(), PasswordError> {
+    pub fn check_password_strength(password: &str) -> Result<(), PasswordError> {
         if password.chars().count() < LENGTH_MIN {
             return Err(PasswordError::TooShort);
         }
-        let is_known = WELL_KNOWN
+        let is_known = WELL_KNOWN_PASSWORDS
             .iter()
             .any(|known| known.eq_ignore_ascii_case(password));
         if is_known {
@@ -153,34 +153,48 @@ mod tests {
 
     #[test]
     fn hashes_verify_and_are_redacted() {
-        let hash = PasswordHash::of("correct horse").unwrap();
+        let hash = PasswordHash::from_password("correct horse").unwrap();
         assert!(hash.verify("correct horse") && !hash.verify("correct horse "));
         assert_eq!(format!("{hash:?}"), "***");
-        assert!(!PasswordHash::stored("no hash").verify("no hash"));
+        assert!(!PasswordHash::from_stored_hash("no hash").verify("no hash"));
         assert!(!PasswordHash::none().verify(""));
         // Created by a Nacos server for the password `nacos`.
-        let theirs = PasswordHash::stored("$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu");
+        let theirs =
+            PasswordHash::from_stored_hash("$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu");
         assert!(theirs.verify("nacos") && !theirs.verify("Nacos"));
     }
 
     #[test]
     fn imported_hashes_are_validated() {
         let theirs = "$2b$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
-        assert!(PasswordHash::imported(theirs).is_ok_and(|hash| hash.verify("nacos")));
+        assert!(PasswordHash::from_imported_hash(theirs).is_ok_and(|hash| hash.verify("nacos")));
         for wrong in ["", "nacos", &theirs[1..], &theirs.replace("$10$", "$31$")] {
-            assert_eq!(PasswordHash::imported(wrong), Err(PasswordError::Hash), "{wrong}");
+            assert_eq!(
+                PasswordHash::from_imported_hash(wrong),
+                Err(PasswordError::Hash),
+                "{wrong}"
+            );
         }
     }
 
     #[test]
     fn overlong_and_weak_passwords_are_rejected() {
-        assert_eq!(PasswordHash::of(&"x".repeat(73)), Err(PasswordError::TooLong));
-        assert_eq!(PasswordHash::of(" "), Err(PasswordError::Empty));
-        assert_eq!(PasswordHash::check_new("short"), Err(PasswordError::TooShort));
         assert_eq!(
-            PasswordHash::check_new("PassWord1"),
+            PasswordHash::from_password(&"x".repeat(73)),
+            Err(PasswordError::TooLong)
+        );
+        assert_eq!(PasswordHash::from_password(" "), Err(PasswordError::Empty));
+        assert_eq!(
+            PasswordHash::check_password_strength("short"),
+            Err(PasswordError::TooShort)
+        );
+        assert_eq!(
+            PasswordHash::check_password_strength("PassWord1"),
             Err(PasswordError::WellKnown)
         );
-        assert_eq!(PasswordHash::check_new("a sentence of one's own"), Ok(()));
+        assert_eq!(
+            PasswordHash::check_password_strength("a sentence of one's own"),
+            Ok(())
+        );
     }
 }

@@ -33,7 +33,7 @@ impl Claims {
     ///
     /// `issued` stays the same, so that a password change in the meantime also revokes the new token.
     #[must_use]
-    pub fn renewed(&self, user: &User, now_s: u64, lifetime_s: u64) -> Option<Claims> {
+    pub fn renewed_claims(&self, user: &User, now_s: u64, lifetime_s: u64) -> Option<Claims> {
         let login = self.console?;
         let left_s = self.expires_s.saturating_sub(now_s);
         let is_due = 0 < left_s && left_s <= lifetime_s / 2;
@@ -56,7 +56,7 @@ pub struct RevokedSessions {
 
 impl RevokedSessions {
     /// Records the logout of a session whose tokens expire at `until_s` at the latest.
-    pub fn note(&mut self, login: u64, until_s: u64, now_s: u64) {
+    pub fn record_logout(&mut self, login: u64, until_s: u64, now_s: u64) {
         // The logout may already be recorded, because nodes exchange their lists of logged-out sessions.
         if let Some(known) = self.until_s.get_mut(&login) {
             *known = until_s.max(*known);
@@ -78,7 +78,7 @@ impl RevokedSessions {
     }
 
     /// Returns whether the session was logged out.
-    pub fn has(&self, login: ConsoleSessionClaims) -> bool {
+    pub fn is_revoked(&self, login: ConsoleSessionClaims) -> bool {
         self.until_s.contains_key(&login.id)
     }
 }
@@ -91,7 +91,7 @@ mod tests {
     fn user() -> User {
         User {
             created: 7,
-            ..User::new(PasswordHash::stored("$2a$10$one"), 8)
+            ..User::new(PasswordHash::from_stored_hash("$2a$10$one"), 8)
         }
     }
 
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn token_is_renewed_in_second_half_of_lifetime() {
-        let renewed = |now_s| claims().renewed(&user(), now_s, 100);
+        let renewed = |now_s| claims().renewed_claims(&user(), now_s, 100);
         assert_eq!(renewed(1_049), None);
         let expected = Claims {
             expires_s: 1_150,
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn revocation_or_password_change_prevents_renewal() {
-        let renewed = |claims: Claims, user: User| claims.renewed(&user, 1_060, 100);
+        let renewed = |claims: Claims, user: User| claims.renewed_claims(&user, 1_060, 100);
         assert!(renewed(claims(), user()).is_some());
         let made_again = User {
             created: 10,
@@ -137,7 +137,7 @@ mod tests {
             ..user()
         };
         let with_new_password = User {
-            password: PasswordHash::stored("$2a$10$two"),
+            password: PasswordHash::from_stored_hash("$2a$10$two"),
             ..user()
         };
         for changed in [made_again, revoked, with_new_password] {
@@ -158,7 +158,9 @@ mod tests {
                 expires_s,
                 ..claims()
             };
-            claims.renewed(&user(), now_s, 100).map(|claims| claims.expires_s)
+            claims
+                .renewed_claims(&user(), now_s, 100)
+                .map(|claims| claims.expires_s)
         };
         assert_eq!(renewed(last_s - 30, last_s - 60), Some(last_s));
         assert_eq!(renewed(last_s, last_s - 10), None);
@@ -172,14 +174,14 @@ mod tests {
             password: 0,
         };
         let mut ended = RevokedSessions::default();
-        ended.note(1, 100, 50);
-        assert!(ended.has(login(1)) && !ended.has(login(2)));
-        ended.note(2, 200, 100);
-        assert!(!ended.has(login(1)) && ended.has(login(2)));
+        ended.record_logout(1, 100, 50);
+        assert!(ended.is_revoked(login(1)) && !ended.is_revoked(login(2)));
+        ended.record_logout(2, 200, 100);
+        assert!(!ended.is_revoked(login(1)) && ended.is_revoked(login(2)));
         for id in 3..=REVOKED_SESSIONS_MAX as u64 + 2 {
-            ended.note(id, 200 + id, 100);
+            ended.record_logout(id, 200 + id, 100);
         }
         assert_eq!(ended.all().count(), REVOKED_SESSIONS_MAX);
-        assert!(!ended.has(login(2)) && ended.has(login(3)));
+        assert!(!ended.is_revoked(login(2)) && ended.is_revoked(login(3)));
     }
 }

@@ -45,7 +45,7 @@ impl Actions {
     }
 
     /// Returns whether `action` is allowed.
-    pub fn allow(self, action: Action) -> bool {
+    pub fn includes_action(self, action: Action) -> bool {
         match self {
             Actions::Read => action == Action::Read,
             Actions::Write => action == Action::Write,
@@ -144,11 +144,11 @@ impl<'a> Resource<'a> {
 
 impl Resource<'_> {
     /// The string `namespace:group:type/name` that patterns are matched against. Faster than `to_string`.
-    pub fn text(&self) -> String {
-        self.pieces().concat()
+    pub fn to_match_string(&self) -> String {
+        self.match_string_parts().concat()
     }
 
-    fn pieces(&self) -> [&str; 7] {
+    fn match_string_parts(&self) -> [&str; 7] {
         let namespace = match self.namespace {
             "" => NamespaceId::PUBLIC,
             namespace => namespace,
@@ -160,12 +160,14 @@ impl Resource<'_> {
 
 impl fmt::Display for Resource<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.pieces().into_iter().try_for_each(|piece| f.write_str(piece))
+        self.match_string_parts()
+            .into_iter()
+            .try_for_each(|piece| f.write_str(piece))
     }
 }
 
 /// Normalises a pattern for storage: older Nacos versions write the default namespace as an empty string.
-pub(super) fn normal(pattern: &str) -> String {
+pub(super) fn normalize_pattern(pattern: &str) -> String {
     match pattern.strip_prefix(':') {
         Some(rest) => format!("{}:{rest}", NamespaceId::PUBLIC),
         None => pattern.to_owned(),
@@ -207,7 +209,7 @@ mod tests {
         ] {
             assert_eq!(matches(pattern, text), expected, "{pattern} {text}");
         }
-        assert_eq!(normal(":*:*"), "public:*:*");
-        assert_eq!(normal("*:*:*"), "*:*:*");
+        assert_eq!(normalize_pattern(":*:*"), "public:*:*");
+        assert_eq!(normalize_pattern("*:*:*"), "*:*:*");
     }
 }

@@ -20,7 +20,7 @@ pub const CONFIGURED_SECRETS_MAX: usize = 8;
 const FORMER_SECRETS_MAX: usize = 16;
 
 /// Maximum length of a secret in bytes.
-pub const SECRET_TEXT_MAX: usize = 4_096;
+pub const SECRET_LENGTH_MAX: usize = 4_096;
 
 /// Signing secrets other than the cluster's own. All are base64-encoded.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl TokenSecrets {
 
     /// Returns the secrets after applying a change from the log entry with this index. `made` is the current cluster
     /// secret, if the change replaces it.
-    pub(super) fn changed(
+    pub(super) fn with_change_applied(
         &self,
         change: &SecretsChange,
         made: Option<&Arc<str>>,
@@ -150,44 +150,47 @@ impl std::fmt::Debug for SecretsChange {
 mod tests {
     use super::*;
 
-    const UNTIL_S: u64 = 500;
+    const GRACE_PERIOD_END_S: u64 = 500;
 
     /// The secrets after a change, where `made` is the current cluster secret.
-    fn after(before: &TokenSecrets, cluster: &str, made: &str, set: &[&str]) -> TokenSecrets {
+    fn secrets_after_change(before: &TokenSecrets, cluster: &str, made: &str, set: &[&str]) -> TokenSecrets {
         let change = SecretsChange {
             cluster: cluster.into(),
             made: "new".into(),
             set: set.iter().map(|secret| (*secret).into()).collect(),
-            until_s: UNTIL_S,
+            until_s: GRACE_PERIOD_END_S,
         };
-        before.changed(&change, Some(&made.into()), 7)
+        before.with_change_applied(&change, Some(&made.into()), 7)
     }
 
-    fn former(secrets: &TokenSecrets) -> Vec<&str> {
+    fn former_secrets(secrets: &TokenSecrets) -> Vec<&str> {
         secrets.former.iter().map(|former| &*former.secret).collect()
     }
 
     #[test]
     fn tokens_survive_graceful_rotation() {
-        let begun = after(&TokenSecrets::default(), "one", "made 1", &[]);
-        assert_eq!((former(&begun), begun.since), (vec!["made 1"], 7));
-        let set = after(&begun, "one", "made 2", &["a"]);
-        assert_eq!(former(&set), ["made 1", "made 2"]);
-        let both = after(&set, "one", "made 3", &["b", "a"]);
-        assert_eq!(former(&both), ["made 1", "made 2", "made 3"]);
-        let removed = after(&both, "one", "made 4", &[]);
-        assert_eq!(former(&removed)[3..], ["b", "a", "made 4"]);
-        let restored = after(&removed, "two", "made 5", &["c"]);
-        assert!(former(&restored).contains(&"a") && former(&restored).contains(&"made 5"));
-        assert!(restored.has_expired_secret(UNTIL_S) && !restored.has_expired_secret(UNTIL_S - 1));
-        assert!(restored.without_expired(UNTIL_S).former.is_empty());
+        let started = secrets_after_change(&TokenSecrets::default(), "one", "made 1", &[]);
+        assert_eq!((former_secrets(&started), started.since), (vec!["made 1"], 7));
+        let set = secrets_after_change(&started, "one", "made 2", &["a"]);
+        assert_eq!(former_secrets(&set), ["made 1", "made 2"]);
+        let both = secrets_after_change(&set, "one", "made 3", &["b", "a"]);
+        assert_eq!(former_secrets(&both), ["made 1", "made 2", "made 3"]);
+        let removed = secrets_after_change(&both, "one", "made 4", &[]);
+        assert_eq!(former_secrets(&removed)[3..], ["b", "a", "made 4"]);
+        let restored = secrets_after_change(&removed, "two", "made 5", &["c"]);
+        assert!(former_secrets(&restored).contains(&"a") && former_secrets(&restored).contains(&"made 5"));
+        assert!(
+            restored.has_expired_secret(GRACE_PERIOD_END_S)
+                && !restored.has_expired_secret(GRACE_PERIOD_END_S - 1)
+        );
+        assert!(restored.without_expired(GRACE_PERIOD_END_S).former.is_empty());
     }
 
     #[test]
     fn omitting_old_secret_revokes_its_tokens() {
-        let set = after(&TokenSecrets::default(), "one", "made", &["a"]);
-        let replaced = after(&set, "one", "made 2", &["b"]);
-        assert!(former(&replaced).is_empty());
+        let set = secrets_after_change(&TokenSecrets::default(), "one", "made", &["a"]);
+        let replaced = secrets_after_change(&set, "one", "made 2", &["b"]);
+        assert!(former_secrets(&replaced).is_empty());
         assert!(
             replaced.is_up_to_date("one", &["b".into()]) && !replaced.is_up_to_date("two", &["b".into()])
         );
@@ -198,9 +201,9 @@ mod tests {
         let mut secrets = TokenSecrets::default();
         for turn in 0..100 {
             let made = format!("made {turn}");
-            secrets = after(&secrets, "one", &made, if turn % 2 == 0 { &["a"] } else { &[] });
+            secrets = secrets_after_change(&secrets, "one", &made, if turn % 2 == 0 { &["a"] } else { &[] });
         }
         assert_eq!(secrets.former.len(), FORMER_SECRETS_MAX);
-        assert_eq!(former(&secrets).last(), Some(&"made 99"));
+        assert_eq!(former_secrets(&secrets).last(), Some(&"made 99"));
     }
 }

@@ -14,7 +14,7 @@ use super::renewal::ConsoleSessionClaims;
 const SECRET_BYTES_MIN: usize = 32;
 
 /// Secrets from the documentation and old default settings of Nacos. Anyone could sign tokens with them.
-const WELL_KNOWN: &[&[u8]] = &[
+const WELL_KNOWN_SECRETS: &[&[u8]] = &[
     b"SecretKey012345678901234567890123456789012345678901234567890123456789",
     b"ThisIsMyCustomSecretKey012345678",
     b"ThisIsMyCustomSecretKey0123456789012345678901234567890123456789",
@@ -117,7 +117,7 @@ impl TokenKeys {
     }
 
     /// Accepts an additional secret until `until_s` (Unix time in seconds). An invalid secret is ignored.
-    pub fn accept(&mut self, secret: &str, until_s: u64) {
+    pub fn add_accepted_secret(&mut self, secret: &str, until_s: u64) {
         if let Ok(key) = SigningKey::parse(secret) {
             self.accepted.push(AcceptedKey { key, until_s });
         }
@@ -132,7 +132,7 @@ impl TokenKeys {
     ///
     /// # Errors
     /// See [`TokenError`].
-    pub fn read(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
+    pub fn verify_token(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let token = Jwt::parse(token).ok_or(TokenError::Malformed)?;
         let fits = |one: &&AcceptedKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
         let mut why = TokenError::Malformed;
@@ -164,13 +164,13 @@ enum SigningKey {
 
 impl SigningKey {
     fn parse(secret: &str) -> Result<SigningKey, KeyError> {
-        if WELL_KNOWN.contains(&secret.as_bytes()) {
+        if WELL_KNOWN_SECRETS.contains(&secret.as_bytes()) {
             return Err(KeyError::WellKnown);
         }
         let bytes = BASE64_STANDARD
             .decode(secret)
             .map_err(|_cause| KeyError::Encoding)?;
-        if WELL_KNOWN.contains(&bytes.as_slice()) {
+        if WELL_KNOWN_SECRETS.contains(&bytes.as_slice()) {
             return Err(KeyError::WellKnown);
         }
         // Nacos chooses the algorithm by the length of the secret in the same way.
@@ -213,7 +213,7 @@ impl SigningKey {
 }
 
 /// Encodes bytes in base64, as secrets are written in the settings and the replicated state.
-pub fn encoded(bytes: &[u8]) -> String {
+pub fn encode_base64(bytes: &[u8]) -> String {
     BASE64_STANDARD.encode(bytes)
 }
 
@@ -222,9 +222,9 @@ mod tests {
     use super::*;
 
     /// A 32-byte secret.
-    const ONE: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
+    const SECRET_32_BYTES: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
     /// A 64-byte secret.
-    const OTHER: &str =
+    const SECRET_64_BYTES: &str =
         "YWJjZGVmZ2hpamFiY2RlZmdoaWphYmNkZWZnaGlqYWJjZGVmZ2hpamFiY2RlZmdoaWphYmNkZWZnaGlqYWJjZA==";
 
     fn claims() -> Claims {
@@ -240,16 +240,16 @@ mod tests {
 
     #[test]
     fn token_round_trips_until_expiry() {
-        let keys = TokenKeys::parse(ONE).unwrap();
+        let keys = TokenKeys::parse(SECRET_32_BYTES).unwrap();
         let token = keys.sign(&claims());
-        assert_eq!(keys.read(&token, 999), Ok(claims()));
-        assert_eq!(keys.read(&token, 1_000), Err(TokenError::Expired));
+        assert_eq!(keys.verify_token(&token, 999), Ok(claims()));
+        assert_eq!(keys.verify_token(&token, 1_000), Err(TokenError::Expired));
         for at in 0..token.len() {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).unwrap();
             // The last character of a part contains bits that are ignored, so changing it may leave the token valid.
-            let is_the_same = keys.read(&changed, 0) == Ok(claims());
+            let is_the_same = keys.verify_token(&changed, 0) == Ok(claims());
             assert!(!is_the_same || at + 1 == token.len(), "letter {at}");
         }
     }
@@ -275,36 +275,42 @@ mod tests {
             ),
         ] {
             let token = format!("{header}.eyJzdWIiOiJhbm4iLCJleHAiOjEwMDAsInVpZCI6NywiYXQiOjl9.{signature}");
-            let keys = TokenKeys::parse(&encoded(&vec![7; length])).unwrap();
+            let keys = TokenKeys::parse(&encode_base64(&vec![7; length])).unwrap();
             assert_eq!(keys.sign(&claims()), token);
-            assert_eq!(keys.read(&token, 0), Ok(claims()));
+            assert_eq!(keys.verify_token(&token, 0), Ok(claims()));
             let cut = &token[..token.len() - signature.len() + 8];
-            assert_eq!(keys.read(cut, 0), Err(TokenError::Signature));
+            assert_eq!(keys.verify_token(cut, 0), Err(TokenError::Signature));
         }
     }
 
     #[test]
     fn first_secret_signs_and_all_verify() {
-        let (old, new) = (TokenKeys::parse(ONE).unwrap(), TokenKeys::parse(OTHER).unwrap());
-        let both = TokenKeys::parse(&format!("{OTHER}, {ONE}")).unwrap();
-        assert_eq!(both.read(&old.sign(&claims()), 0), Ok(claims()));
-        assert_eq!(new.read(&both.sign(&claims()), 0), Ok(claims()));
-        assert_eq!(old.read(&both.sign(&claims()), 0), Err(TokenError::Malformed));
+        let (old, new) = (
+            TokenKeys::parse(SECRET_32_BYTES).unwrap(),
+            TokenKeys::parse(SECRET_64_BYTES).unwrap(),
+        );
+        let both = TokenKeys::parse(&format!("{SECRET_64_BYTES}, {SECRET_32_BYTES}")).unwrap();
+        assert_eq!(both.verify_token(&old.sign(&claims()), 0), Ok(claims()));
+        assert_eq!(new.verify_token(&both.sign(&claims()), 0), Ok(claims()));
+        assert_eq!(
+            old.verify_token(&both.sign(&claims()), 0),
+            Err(TokenError::Malformed)
+        );
     }
 
     #[test]
     fn former_secret_is_accepted_until_expiry() {
-        let mut keys = TokenKeys::parse(OTHER).unwrap();
-        keys.accept(ONE, 500);
-        let token = TokenKeys::parse(ONE).unwrap().sign(&claims());
-        assert_eq!(keys.read(&token, 499), Ok(claims()));
-        assert!(keys.read(&token, 500).is_err());
+        let mut keys = TokenKeys::parse(SECRET_64_BYTES).unwrap();
+        keys.add_accepted_secret(SECRET_32_BYTES, 500);
+        let token = TokenKeys::parse(SECRET_32_BYTES).unwrap().sign(&claims());
+        assert_eq!(keys.verify_token(&token, 499), Ok(claims()));
+        assert!(keys.verify_token(&token, 500).is_err());
     }
 
     /// Covers token forgery attacks known from other servers.
     #[test]
     fn forged_tokens_are_rejected() {
-        let keys = TokenKeys::parse(ONE).unwrap();
+        let keys = TokenKeys::parse(SECRET_32_BYTES).unwrap();
         for forged in [
             "",
             "..",
@@ -313,7 +319,7 @@ mod tests {
             "eyJhbGciOiJub25lIn0.eyJzdWIiOiJuYWNvcyIsImV4cCI6NDEwMjQ0NDgwMCwidWlkIjoxLCJhdCI6MX0.",
             "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuYWNvcyIsImV4cCI6NDEwMjQ0NDgwMH0.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
         ] {
-            assert!(keys.read(forged, 0).is_err(), "{forged}");
+            assert!(keys.verify_token(forged, 0).is_err(), "{forged}");
         }
     }
 
@@ -331,6 +337,6 @@ mod tests {
             why("SecretKey012345678901234567890123456789012345678901234567890123456789"),
             KeyError::WellKnown
         );
-        assert_eq!(why(&format!("{ONE},")), KeyError::Encoding);
+        assert_eq!(why(&format!("{SECRET_32_BYTES},")), KeyError::Encoding);
     }
 }

@@ -39,7 +39,7 @@ impl VisibilityFilter {
 
     /// The resources of a kind that may be read with these permissions, in one namespace or in all. `None` if there are
     /// none.
-    pub(super) fn by<'a>(
+    pub(super) fn from_permissions<'a>(
         permissions: impl Iterator<Item = (&'a Arc<str>, Actions)>,
         kind: Kind,
         namespace: Option<&str>,
@@ -47,7 +47,7 @@ impl VisibilityFilter {
         let all = namespace.map(|namespace| Resource::all(kind, namespace).to_string());
         let mut patterns = Vec::new();
         for (pattern, actions) in permissions {
-            if !actions.allow(Action::Read) || !may_match(pattern, kind, namespace) {
+            if !actions.includes_action(Action::Read) || !may_match(pattern, kind, namespace) {
                 continue;
             }
             if all.as_ref().is_some_and(|all| matches(pattern, all)) {
@@ -59,7 +59,7 @@ impl VisibilityFilter {
     }
 
     /// Restricts a list to the resources that match one pattern.
-    pub fn matching(pattern: &str) -> VisibilityFilter {
+    pub fn from_pattern(pattern: &str) -> VisibilityFilter {
         VisibilityFilter(Some(vec![pattern.into()]))
     }
 
@@ -69,7 +69,7 @@ impl VisibilityFilter {
     }
 
     /// Returns whether the caller may see this resource.
-    pub fn shows(&self, resource: &Resource<'_>) -> bool {
+    pub fn is_visible(&self, resource: &Resource<'_>) -> bool {
         let Some(patterns) = &self.0 else {
             return true;
         };
@@ -99,20 +99,23 @@ fn may_match(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
 mod tests {
     use super::*;
 
-    fn visible(patterns: &[(&str, Actions)], namespace: Option<&str>) -> Option<VisibilityFilter> {
+    fn filter_from_patterns(
+        patterns: &[(&str, Actions)],
+        namespace: Option<&str>,
+    ) -> Option<VisibilityFilter> {
         let patterns: Vec<(Arc<str>, Actions)> = patterns
             .iter()
             .map(|(text, actions)| ((*text).into(), *actions))
             .collect();
         let rules = patterns.iter().map(|(text, actions)| (text, *actions));
-        VisibilityFilter::by(rules, Kind::Config, namespace)
+        VisibilityFilter::from_permissions(rules, Kind::Config, namespace)
     }
 
     #[test]
     fn list_shows_only_matching_resources() {
-        let all = visible(&[("dev:*:config/*", Actions::Read)], Some("dev"));
+        let all = filter_from_patterns(&[("dev:*:config/*", Actions::Read)], Some("dev"));
         assert!(all.is_some_and(|visible| visible.is_unrestricted()));
-        let some = visible(
+        let some = filter_from_patterns(
             &[
                 ("dev:SHOP:*", Actions::Both),
                 ("dev:*:config/shared-*", Actions::Read),
@@ -122,7 +125,7 @@ mod tests {
         );
         let some = some.expect("something may be seen");
         let shows = |group, name| {
-            some.shows(&Resource {
+            some.is_visible(&Resource {
                 namespace: "dev",
                 group: Some(group),
                 kind: Kind::Config,
@@ -135,14 +138,14 @@ mod tests {
 
     #[test]
     fn group_without_permission_is_hidden() {
-        let some = visible(&[("dev:SHOP*:config/a", Actions::Read)], Some("dev"));
+        let some = filter_from_patterns(&[("dev:SHOP*:config/a", Actions::Read)], Some("dev"));
         let some = some.expect("something may be seen");
         assert!(
             some.allows_any_in_group("SHOP")
                 && some.allows_any_in_group("SHOP-2")
                 && !some.allows_any_in_group("BANK")
         );
-        assert!(VisibilityFilter::matching("d*").allows_any_in_group("BANK"));
+        assert!(VisibilityFilter::from_pattern("d*").allows_any_in_group("BANK"));
         assert!(
             VisibilityFilter::everything().allows_any_in_group("BANK")
                 && !VisibilityFilter::nothing().allows_any_in_group("BANK")
@@ -153,16 +156,16 @@ mod tests {
     fn no_read_permission_yields_none() {
         for pattern in ["prod:*:*", "dev:*:naming/*", "dev"] {
             assert!(
-                visible(&[(pattern, Actions::Both)], Some("dev")).is_none(),
+                filter_from_patterns(&[(pattern, Actions::Both)], Some("dev")).is_none(),
                 "{pattern}"
             );
         }
         for pattern in ["*", "*:*", "d*:SHOP:*", "dev:SHOP:c*", "dev:SHOP:*/x"] {
             assert!(
-                visible(&[(pattern, Actions::Both)], Some("dev")).is_some(),
+                filter_from_patterns(&[(pattern, Actions::Both)], Some("dev")).is_some(),
                 "{pattern}"
             );
         }
-        assert!(visible(&[("prod:SHOP:*", Actions::Read)], None).is_some());
+        assert!(filter_from_patterns(&[("prod:SHOP:*", Actions::Read)], None).is_some());
     }
 }

@@ -2,33 +2,33 @@
 //!
 //! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`AGENTS`] | [`encode`]d name |
-//! | the card of one version | [`CARDS`] | encoded name, `-`, version |
+//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`AGENT_SUMMARY_GROUP`] | [`encode_agent_name`]d name |
+//! | the card of one version | [`AGENT_CARD_GROUP`] | encoded name, `-`, version |
 //!
 //! **Two card formats.** Since A2A 1.0, a card lists `supportedInterfaces`. Earlier versions have one endpoint in
 //! `url`, `preferredTransport` and `protocolVersion`, and the others in `additionalInterfaces`. Clients read one format
-//! or the other, so a stored card has both ([`complete`]).
+//! or the other, so a stored card has both ([`normalize_card`]).
 
 use serde_json::{Value, json};
 
-use super::{Object, list, summary, text, utc};
+use super::{Object, array_field, format_utc_timestamp, string_field, summary};
 use crate::model::address;
 
 /// Group of the summaries.
-pub const AGENTS: &str = "agent";
+pub const AGENT_SUMMARY_GROUP: &str = "agent";
 /// Group of the cards.
-pub const CARDS: &str = "agent-version";
+pub const AGENT_CARD_GROUP: &str = "agent-version";
 /// Tag of a summary.
 pub const AGENT_TAG: &str = "nacos.internal.config=agent";
 /// Tag of a card.
 pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
 /// Group of the services whose instances are the endpoints of an agent version.
-pub const ENDPOINTS: &str = "agent-endpoints";
+pub const AGENT_ENDPOINT_GROUP: &str = "agent-endpoints";
 /// Maximum length of a name, in characters.
 pub const NAME_MAX: usize = 64;
 
 /// Prefix of the metadata keys of an endpoint.
-const METADATA: &str = "__nacos.agent.endpoint.";
+const ENDPOINT_METADATA_PREFIX: &str = "__nacos.agent.endpoint.";
 
 /// Prefix of an encoded name.
 const ENCODED_NAME_PREFIX: &str = "____:";
@@ -45,14 +45,14 @@ const SHARED_FIELDS: [&str; 7] = [
 ];
 
 /// Encodes an agent name for use in a Data ID. Plain names are unchanged.
-pub fn encode(name: &str) -> String {
-    if name.chars().all(is_plain) {
+pub fn encode_agent_name(name: &str) -> String {
+    if name.chars().all(is_plain_name_character) {
         return name.to_owned();
     }
     escape(name)
 }
 
-fn is_plain(character: char) -> bool {
+fn is_plain_name_character(character: char) -> bool {
     character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':')
 }
 
@@ -60,7 +60,7 @@ fn is_plain(character: char) -> bool {
 pub(super) fn escape(name: &str) -> String {
     let mut encoded = String::from(ENCODED_NAME_PREFIX);
     for character in name.chars() {
-        if is_plain(character) {
+        if is_plain_name_character(character) {
             encoded.push(character);
         } else {
             encoded.push_str(&format!("_{:03}", u32::from(character)));
@@ -82,13 +82,13 @@ pub(super) fn unescape(encoded: &str) -> Option<String> {
 }
 
 /// Data ID of a card.
-pub fn card_id(name: &str, version: &str) -> String {
-    format!("{}-{version}", encode(name))
+pub fn card_data_id(name: &str, version: &str) -> String {
+    format!("{}-{version}", encode_agent_name(name))
 }
 
 /// Name of the service that contains the endpoints of a version.
 pub fn service_name(name: &str, version: &str) -> String {
-    format!("{}::{version}", encode(name))
+    format!("{}::{version}", encode_agent_name(name))
 }
 
 /// Reason why a card is rejected.
@@ -118,11 +118,11 @@ pub fn check_name(name: &str) -> Result<(), InvalidAgentCard> {
 ///
 /// # Errors
 /// A required field is missing.
-pub fn complete(card: Object) -> Result<Object, InvalidAgentCard> {
+pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
     let mut card = super::without_nulls(card);
-    let name = text(&card, "name").ok_or(InvalidAgentCard::Missing("name"))?;
+    let name = string_field(&card, "name").ok_or(InvalidAgentCard::Missing("name"))?;
     check_name(name)?;
-    text(&card, "version").ok_or(InvalidAgentCard::Missing("version"))?;
+    string_field(&card, "version").ok_or(InvalidAgentCard::Missing("version"))?;
     let interfaces = interfaces(&card)?;
     set_interfaces(&mut card, &interfaces);
     let empty = [
@@ -135,13 +135,13 @@ pub fn complete(card: Object) -> Result<Object, InvalidAgentCard> {
     for (name, value) in empty {
         card.entry(name).or_insert(value);
     }
-    complete_extended(&mut card);
+    normalize_extended_card_flag(&mut card);
     Ok(card)
 }
 
 /// The interfaces of a card in A2A 1.0 format, the preferred one first.
 fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
-    let supported = list(card, "supportedInterfaces")
+    let supported = array_field(card, "supportedInterfaces")
         .iter()
         .filter_map(Value::as_object);
     let supported: Vec<_> = supported.map(with_both_transport_fields).collect();
@@ -152,17 +152,17 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
         return Ok(supported.into_iter().map(Value::Object).collect());
     }
     let old = ["url", "preferredTransport", "protocolVersion"];
-    let [url, transport, protocol_version] = old.map(|name| text(card, name));
+    let [url, transport, protocol_version] = old.map(|name| string_field(card, name));
     if [url, transport, protocol_version].iter().all(Option::is_none) {
         return Err(InvalidAgentCard::Missing("supportedInterfaces"));
     }
     let url = url.ok_or(InvalidAgentCard::Missing("url"))?;
     // The defaults of A2A 0.3. Python clients may also send their own field names.
     let transport = transport
-        .or(text(card, "preferred_transport"))
+        .or(string_field(card, "preferred_transport"))
         .unwrap_or("JSONRPC");
     let protocol_version = protocol_version
-        .or(text(card, "protocol_version"))
+        .or(string_field(card, "protocol_version"))
         .unwrap_or("0.3.0");
     let preferred = json!({
         "url": url,
@@ -171,12 +171,12 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
         "protocolVersion": protocol_version,
     });
     let mut all = vec![preferred];
-    let others = list(card, "additionalInterfaces")
+    let others = array_field(card, "additionalInterfaces")
         .iter()
         .filter_map(Value::as_object);
     for mut other in others.map(with_both_transport_fields) {
         // Old cards often repeat the preferred interface in the list of the others.
-        if text(&other, "url") == Some(url) && text(&other, "transport") == Some(transport) {
+        if string_field(&other, "url") == Some(url) && string_field(&other, "transport") == Some(transport) {
             continue;
         }
         other
@@ -193,13 +193,14 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
 /// Whether an interface has all fields that A2A 1.0 requires.
 fn has_required_fields(interface: &Object) -> bool {
     let needed = ["url", "protocolBinding", "protocolVersion"];
-    needed.iter().all(|name| text(interface, name).is_some())
+    needed.iter().all(|name| string_field(interface, name).is_some())
 }
 
 /// Returns the interface with its transport under both field names.
 fn with_both_transport_fields(interface: &Object) -> Object {
     let mut interface = super::without_nulls(interface.clone());
-    let transport = text(&interface, "protocolBinding").or_else(|| text(&interface, "transport"));
+    let transport =
+        string_field(&interface, "protocolBinding").or_else(|| string_field(&interface, "transport"));
     if let Some(transport) = transport.map(str::to_owned) {
         interface.insert("protocolBinding".to_owned(), transport.as_str().into());
         interface.insert("transport".to_owned(), transport.into());
@@ -227,7 +228,7 @@ fn set_interfaces(card: &mut Object, interfaces: &[Value]) {
 
 /// Sets the extended card flag in both card formats, which use different fields for it. The extended card is served to
 /// authenticated clients.
-fn complete_extended(card: &mut Object) {
+fn normalize_extended_card_flag(card: &mut Object) {
     let old = card.get("supportsAuthenticatedExtendedCard").cloned();
     let Some(capabilities) = card.get_mut("capabilities").and_then(Value::as_object_mut) else {
         return;
@@ -250,13 +251,13 @@ pub struct Endpoint {
     pub address: String,
     /// Port.
     pub port: u16,
-    /// Metadata of the instance, see [`Endpoint::metadata_of`].
+    /// Metadata of the instance, see [`Endpoint::build_instance_metadata`].
     pub metadata: Vec<(String, String)>,
 }
 
 impl Endpoint {
     /// Builds instance metadata from the endpoint that a client sent, with all fields present.
-    pub fn metadata_of(sent: &Object) -> Vec<(String, String)> {
+    pub fn build_instance_metadata(sent: &Object) -> Vec<(String, String)> {
         let fields = [
             "path",
             "transport",
@@ -272,13 +273,13 @@ impl Endpoint {
                 Some(Value::Null) | None => String::new(),
                 Some(other) => other.to_string(),
             };
-            (format!("{METADATA}{name}__"), value)
+            (format!("{ENDPOINT_METADATA_PREFIX}{name}__"), value)
         };
         fields.map(of_field).to_vec()
     }
 
     fn field(&self, name: &str) -> Option<&str> {
-        let wanted = format!("{METADATA}{name}__");
+        let wanted = format!("{ENDPOINT_METADATA_PREFIX}{name}__");
         let found = self.metadata.iter().find(|(key, _)| *key == wanted);
         found
             .map(|(_, value)| value.as_str())
@@ -294,7 +295,7 @@ impl Endpoint {
             _ if is_encrypted => "https",
             _ => "http",
         };
-        let mut url = format!("{scheme}://{}", address::join(&self.address, self.port));
+        let mut url = format!("{scheme}://{}", address::join_host_port(&self.address, self.port));
         if let Some(path) = self.field("path") {
             url.push_str(if path.starts_with('/') { "" } else { "/" });
             url.push_str(path);
@@ -309,10 +310,10 @@ impl Endpoint {
     fn interface(&self, card: &Object) -> Value {
         let transport = self
             .field("transport")
-            .or_else(|| text(card, "preferredTransport"));
+            .or_else(|| string_field(card, "preferredTransport"));
         let protocol_version = self
             .field("protocolVersion")
-            .or_else(|| text(card, "protocolVersion"));
+            .or_else(|| string_field(card, "protocolVersion"));
         let mut interface = json!({
             "url": self.url(),
             "transport": transport,
@@ -334,7 +335,7 @@ pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
         .iter()
         .map(|endpoint| endpoint.interface(card))
         .collect();
-    let transport = text(card, "preferredTransport").unwrap_or_default();
+    let transport = string_field(card, "preferredTransport").unwrap_or_default();
     let is_preferred = |interface: &Value| {
         let found = interface.get("protocolBinding").and_then(Value::as_str);
         found.is_some_and(|found| found.eq_ignore_ascii_case(transport))
@@ -363,7 +364,7 @@ impl Summary {
 
     /// Name of the agent.
     pub fn name(&self) -> &str {
-        text(&self.0, "name").unwrap_or_default()
+        string_field(&self.0, "name").unwrap_or_default()
     }
 
     /// Versions of the agent, in the order in which they were released.
@@ -379,20 +380,20 @@ impl Summary {
 
     /// How the agent's endpoints are resolved: `URL` or `SERVICE`.
     pub fn registration_type(&self) -> Option<&str> {
-        text(&self.0, "registrationType")
+        string_field(&self.0, "registrationType")
     }
 
     /// Adds or updates a version. It becomes the latest if it is the first or if `as_latest` is set.
     pub fn release(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
-        let version = text(card, "version").unwrap_or_default().to_owned();
+        let version = string_field(card, "version").unwrap_or_default().to_owned();
         let as_latest = as_latest || self.versions().next().is_none();
-        let mut all = list(&self.0, "versionDetails").to_vec();
+        let mut all = array_field(&self.0, "versionDetails").to_vec();
         all.retain(|detail| detail.is_object());
         let is_it = |detail: &&mut Value| detail.get("version").is_some_and(|found| *found == version);
         match all.iter_mut().find(is_it).and_then(Value::as_object_mut) {
-            Some(known) => drop(known.insert("updatedAt".to_owned(), utc(now_ms).into())),
+            Some(known) => drop(known.insert("updatedAt".to_owned(), format_utc_timestamp(now_ms).into())),
             None => all.push(json!({
-                "version": version, "createdAt": utc(now_ms), "updatedAt": utc(now_ms),
+                "version": version, "createdAt": format_utc_timestamp(now_ms), "updatedAt": format_utc_timestamp(now_ms),
             })),
         }
         self.0.insert("versionDetails".to_owned(), all.into());
@@ -411,8 +412,8 @@ impl Summary {
     /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
     /// version remains.
     pub fn remove(&mut self, version: &str) -> bool {
-        let was_latest = text(&self.0, "latestPublishedVersion") == Some(version);
-        let is_any_left = summary::remove(&mut self.0, version, LATEST_FIELD);
+        let was_latest = string_field(&self.0, "latestPublishedVersion") == Some(version);
+        let is_any_left = summary::remove_version(&mut self.0, version, LATEST_FIELD);
         if was_latest && let Some(latest) = self.latest().map(str::to_owned) {
             self.0.insert("version".to_owned(), latest.into());
         }
@@ -420,7 +421,7 @@ impl Summary {
     }
 
     fn mark_latest(&mut self) {
-        let marked = summary::marked(&self.0, LATEST_FIELD);
+        let marked = summary::version_details_with_latest_flag(&self.0, LATEST_FIELD);
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
@@ -449,7 +450,7 @@ mod tests {
             ("agent2", "____:agent_050"),
             ("plain-Name.x:y", "plain-Name.x:y"),
         ] {
-            assert_eq!(encode(name), encoded);
+            assert_eq!(encode_agent_name(name), encoded);
         }
         assert_eq!(service_name("a", "1.0"), "a::1.0");
     }
@@ -468,10 +469,10 @@ mod tests {
                 {"url": "http://y/", "protocolBinding": "GRPC", "protocolVersion": "0.3.0"},
             ]}),
         );
-        let card = complete(old).expect("a card");
-        assert_eq!(complete(new), Ok(card.clone()));
+        let card = normalize_card(old).expect("a card");
+        assert_eq!(normalize_card(new), Ok(card.clone()));
         assert_eq!(
-            complete(card.clone()),
+            normalize_card(card.clone()),
             Ok(card.clone()),
             "a complete card stays as it is"
         );
@@ -482,7 +483,7 @@ mod tests {
     #[test]
     fn card_gets_protocol_defaults() {
         let card =
-            complete(object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
+            normalize_card(object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
         assert_eq!(
             [&card["preferredTransport"], &card["protocolVersion"]],
             ["JSONRPC", "0.3.0"]
@@ -491,7 +492,7 @@ mod tests {
 
     #[test]
     fn error_names_missing_card_field() {
-        let refused = |card: Value| complete(object(card)).expect_err("no card").to_string();
+        let refused = |card: Value| normalize_card(object(card)).expect_err("no card").to_string();
         assert!(refused(json!({"version": "1"})).contains("agentCard.name"));
         assert!(refused(json!({"name": "a"})).contains("agentCard.version"));
         assert!(refused(json!({"name": "a", "version": "1"})).contains("agentCard.supportedInterfaces"));
@@ -506,14 +507,14 @@ mod tests {
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "jsonrpc",
             "protocolVersion": "0.3.0"}),
         );
-        let mut card = complete(card).expect("a card");
+        let mut card = normalize_card(card).expect("a card");
         let before = card.clone();
         apply_registered_endpoints(&mut card, &[]);
         assert_eq!(card, before);
         let at = |address: &str, sent: Value| Endpoint {
             address: address.to_owned(),
             port: 80,
-            metadata: Endpoint::metadata_of(&object(sent)),
+            metadata: Endpoint::build_instance_metadata(&object(sent)),
         };
         let endpoints = [
             at("fd00::1", json!({"transport": "GRPC", "supportTls": true})),

@@ -5,7 +5,7 @@ use std::fmt;
 use super::resource::{Resource, State};
 
 /// State label of a deleted version.
-const DELETED: &str = "deleted";
+const DELETED_STATE_LABEL: &str = "deleted";
 
 /// A version and its new state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct VersionChange {
 impl VersionChange {
     /// Finds the single version that was added or changed state, or else the single deleted one. `None` if there are
     /// none or several.
-    pub fn between(before: &Resource, after: &Resource) -> Option<VersionChange> {
+    pub fn from_resource_diff(before: &Resource, after: &Resource) -> Option<VersionChange> {
         let state_before = |version: &str| before.version(version).map(|stored| stored.state);
         let mut changed: Vec<_> = after
             .versions
@@ -48,7 +48,7 @@ impl VersionChange {
         let (version, word) = text.rsplit_once(' ')?;
         let states = [State::Draft, State::Online, State::Offline];
         let state = states.into_iter().find(|state| state.as_str() == word);
-        (state.is_some() || word == DELETED).then(|| VersionChange {
+        (state.is_some() || word == DELETED_STATE_LABEL).then(|| VersionChange {
             version: version.into(),
             state,
         })
@@ -62,7 +62,7 @@ impl fmt::Display for VersionChange {
             f,
             "{} {}",
             self.version,
-            self.state.map_or(DELETED, State::as_str)
+            self.state.map_or(DELETED_STATE_LABEL, State::as_str)
         )
     }
 }
@@ -102,10 +102,10 @@ mod tests {
             (&[("1.0.0", Online), ("1.0.1", Draft)], None),
             (&[], None),
         ];
-        for (after, told) in cases {
-            let change = VersionChange::between(&before, &resource(after));
-            assert_eq!(change.as_ref().map(ToString::to_string).as_deref(), told);
-            assert_eq!(told.and_then(VersionChange::parse), change);
+        for (after, reported) in cases {
+            let change = VersionChange::from_resource_diff(&before, &resource(after));
+            assert_eq!(change.as_ref().map(ToString::to_string).as_deref(), reported);
+            assert_eq!(reported.and_then(VersionChange::parse), change);
         }
         assert_eq!(VersionChange::parse("added"), None);
     }

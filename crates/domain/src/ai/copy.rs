@@ -10,7 +10,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::prompt::{Prompt, TEMPLATE_BYTES_MAX};
 use super::resource::{
-    AiResourceError, Contents, Kind, Resource, State, StoredVersion, TEXT_MAX, check_tags,
+    AiResourceError, DESCRIPTION_CHARS_MAX, Kind, Resource, State, StoredVersion, VersionContentChanges,
+    check_tags,
 };
 use super::skill::Skill;
 use super::version::Version;
@@ -24,7 +25,7 @@ use crate::model::Md5;
     schemars(rename = "AiResourceSettings")
 )]
 #[serde(rename_all = "camelCase", default)]
-pub struct Settings {
+pub struct AiResourceSettings {
     /// Description of the prompt or skill.
     pub description: Box<str>,
     /// Search tags.
@@ -39,7 +40,7 @@ pub struct Settings {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct VersionCopy {
+pub struct ExportedAiVersion {
     /// Prompt or skill.
     pub kind: Kind,
     /// Namespace ID; empty for the default namespace.
@@ -47,7 +48,7 @@ pub struct VersionCopy {
     /// Name of the prompt or skill.
     pub name: String,
     /// Settings shared by all versions.
-    pub settings: Settings,
+    pub settings: AiResourceSettings,
     /// Version number.
     pub version: String,
     /// State of the version.
@@ -78,7 +79,7 @@ fn read_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::
     decoded.map(Bytes::from).map_err(serde::de::Error::custom)
 }
 
-impl VersionCopy {
+impl ExportedAiVersion {
     /// Validates the content and metadata, which are untrusted. Unpacks a skill, so it can take a second.
     ///
     /// # Errors
@@ -89,9 +90,9 @@ impl VersionCopy {
         }
         let description = (self.kind == Kind::Prompt).then_some(&*self.settings.description);
         let mut texts = [&*self.author, &self.message].into_iter().chain(description);
-        if texts.any(|text| text.chars().count() > TEXT_MAX) {
+        if texts.any(|text| text.chars().count() > DESCRIPTION_CHARS_MAX) {
             return Err(format!(
-                "the author, message and description must each have at most {TEXT_MAX} characters"
+                "the author, message and description must each have at most {DESCRIPTION_CHARS_MAX} characters"
             ));
         }
         check_tags(&self.settings.tags).map_err(|refusal| refusal.to_string())?;
@@ -101,7 +102,7 @@ impl VersionCopy {
                 Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
-            Kind::Skill => match Skill::from_packed(&self.content) {
+            Kind::Skill => match Skill::from_zip(&self.content) {
                 Ok(skill) if skill.name == self.name => Ok(()),
                 Ok(skill) => Err(format!("SKILL.md declares a different name: {}", skill.name)),
                 Err(error) => Err(error.to_string()),
@@ -110,20 +111,20 @@ impl VersionCopy {
     }
 
     /// Whether `other` is the same content. Two registries may pack the files of a skill differently.
-    pub fn has_content(&self, other: &[u8]) -> bool {
-        let skills = || {
-            Some((
-                Skill::from_packed(&self.content).ok()?,
-                Skill::from_packed(other).ok()?,
-            ))
-        };
+    pub fn has_same_content(&self, other: &[u8]) -> bool {
+        let skills = || Some((Skill::from_zip(&self.content).ok()?, Skill::from_zip(other).ok()?));
         self.content == other
             || (self.kind == Kind::Skill
                 && skills().is_some_and(|(own, other)| own.has_same_contents(&other)))
     }
 
     /// Lists the properties, other than content, that differ from another version with the same number.
-    pub fn differences(&self, state: State, labels: &[Box<str>], settings: &Settings) -> Vec<&'static str> {
+    pub fn differences(
+        &self,
+        state: State,
+        labels: &[Box<str>],
+        settings: &AiResourceSettings,
+    ) -> Vec<&'static str> {
         let own = &self.settings;
         let all = [
             ("state", self.state != state),
@@ -138,7 +139,7 @@ impl VersionCopy {
     }
 }
 
-impl std::fmt::Display for VersionCopy {
+impl std::fmt::Display for ExportedAiVersion {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let namespace = crate::model::NamespaceId::new(&self.namespace);
         let (kind, namespace) = (self.kind.as_str(), namespace.as_public_str());
@@ -149,14 +150,14 @@ impl std::fmt::Display for VersionCopy {
 impl Resource {
     /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if there is no version with
     /// that number.
-    pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Option<Vec<&'static str>> {
+    pub fn differences(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self
             .labels
             .iter()
             .filter(|(_, version)| **version == stored.version);
         let labels: Vec<_> = labels.map(|(label, _)| label.clone()).collect();
-        let settings = Settings {
+        let settings = AiResourceSettings {
             description: self.description.clone(),
             tags: self.tags.clone(),
             is_public: self.is_public,
@@ -172,7 +173,11 @@ impl Resource {
     ///
     /// # Errors
     /// The version is a second draft, or exceeds a limit. The resource must not be stored in that case.
-    pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, AiResourceError> {
+    pub fn import_version(
+        &mut self,
+        copy: &ExportedAiVersion,
+        overwrites: bool,
+    ) -> Result<VersionContentChanges, AiResourceError> {
         let version: Box<str> = copy.version.as_str().into();
         if self.revision == 0 {
             self.owner = copy.author.as_str().into();
@@ -215,12 +220,12 @@ impl Resource {
 mod tests {
     use super::*;
 
-    fn copy(version: &str, state: State) -> VersionCopy {
-        VersionCopy {
+    fn exported_version(version: &str, state: State) -> ExportedAiVersion {
+        ExportedAiVersion {
             kind: Kind::Prompt,
             namespace: String::new(),
             name: "greeting".to_owned(),
-            settings: Settings::default(),
+            settings: AiResourceSettings::default(),
             version: version.to_owned(),
             state,
             labels: vec!["stable".into()],
@@ -234,30 +239,33 @@ mod tests {
 
     #[test]
     fn copy_changes_settings_and_labels_only_with_overwrite() {
-        let (first, mut second) = (copy("1.0.0", State::Online), copy("2.0.0", State::Offline));
+        let (first, mut second) = (
+            exported_version("1.0.0", State::Online),
+            exported_version("2.0.0", State::Offline),
+        );
         second.settings.is_disabled = true;
         let mut resource = Resource::default();
         assert_eq!(resource.differences(&first, None), None);
-        resource.take(&first, false).expect("it is new");
+        resource.import_version(&first, false).expect("it is new");
         resource.revision = 1;
         assert_eq!(
             resource.differences(&first, Some(Md5::of(&first.content))),
             Some(vec![])
         );
-        resource.take(&second, false).expect("another version");
+        resource.import_version(&second, false).expect("another version");
         let differences = resource.differences(&second, Some(Md5::of(b"other")));
         assert_eq!(differences, Some(vec!["content", "labels", "enabled"]));
-        resource.take(&second, true).expect("it is replaced");
+        resource.import_version(&second, true).expect("it is replaced");
         assert_eq!(resource.differences(&second, None), Some(vec![]));
         assert_eq!(resource.versions.len(), 2);
     }
 
     #[test]
     fn copy_is_validated_like_upload() {
-        let good = copy("1.0.0", State::Online);
+        let good = exported_version("1.0.0", State::Online);
         let sent = serde_json::to_string(&good).expect("JSON");
         assert_eq!(
-            serde_json::from_str::<VersionCopy>(&sent).ok().as_ref(),
+            serde_json::from_str::<ExportedAiVersion>(&sent).ok().as_ref(),
             Some(&good)
         );
         assert_eq!(good.check(), Ok(()));
@@ -267,8 +275,8 @@ mod tests {
         for bad in [
             no_prompt,
             no_zip,
-            copy("a\0b", State::Online),
-            copy("", State::Online),
+            exported_version("a\0b", State::Online),
+            exported_version("", State::Online),
         ] {
             assert!(bad.check().is_err(), "{bad}");
         }

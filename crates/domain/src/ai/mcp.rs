@@ -3,10 +3,10 @@
 //!
 //! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`VERSIONS`] | `ID-mcp-versions.json` |
-//! | one version, without its tools | [`SERVERS`] | `ID-VERSION-mcp-server.json` |
-//! | tools of a version | [`TOOLS`] | `ID-VERSION-mcp-tools.json` |
-//! | resources of a version | [`RESOURCES`] | `ID-VERSION-mcp-resources.json` |
+//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`MCP_SUMMARY_GROUP`] | `ID-mcp-versions.json` |
+//! | one version, without its tools | [`MCP_SERVER_GROUP`] | `ID-VERSION-mcp-server.json` |
+//! | tools of a version | [`MCP_TOOLS_GROUP`] | `ID-VERSION-mcp-tools.json` |
+//! | resources of a version | [`MCP_RESOURCES_GROUP`] | `ID-VERSION-mcp-resources.json` |
 
 mod hidden;
 mod relocation;
@@ -15,29 +15,31 @@ mod specification;
 use serde_json::{Value, json};
 
 pub use self::hidden::VersionTransition;
-pub use self::relocation::{move_to, moved, set_own_namespace};
+pub use self::relocation::{relocate_config_content, relocate_specification, set_own_namespace};
 pub use self::specification::{
-    InvalidEndpointSpec, complete, direct_address, generated_service, with_service,
+    InvalidEndpointSpec, add_generated_fields, add_service_reference, direct_address, generated_service,
 };
-use super::{Object, agent, list, name_in_service, summary, text, utc};
+use super::{
+    Object, agent, array_field, format_utc_timestamp, name_from_service_name, string_field, summary,
+};
 use crate::model::{Md5, NamespaceId, ServiceKey, address, validate};
 
 /// Config group of the MCP server summaries.
-pub const VERSIONS: &str = "mcp-server-versions";
+pub const MCP_SUMMARY_GROUP: &str = "mcp-server-versions";
 /// Config group of the MCP server versions.
-pub const SERVERS: &str = "mcp-server";
+pub const MCP_SERVER_GROUP: &str = "mcp-server";
 /// Config group of the tool specifications.
-pub const TOOLS: &str = "mcp-tools";
+pub const MCP_TOOLS_GROUP: &str = "mcp-tools";
 /// Config group of the resource specifications.
-pub const RESOURCES: &str = "mcp-resources";
+pub const MCP_RESOURCES_GROUP: &str = "mcp-resources";
 /// Group of the services whose instances serve a version.
-pub const ENDPOINTS: &str = "mcp-endpoints";
+pub const MCP_ENDPOINT_GROUP: &str = "mcp-endpoints";
 /// Tag of all configs that store MCP servers.
-pub const TAG: &str = "nacos.internal.config=mcp";
+pub const MCP_CONFIG_TAG: &str = "nacos.internal.config=mcp";
 /// Metadata key that marks a service which the registry created for a direct address and deletes with its version.
-pub const SERVICE_MARK: &str = "__nacos.ai.mcp.service__";
+pub const GENERATED_SERVICE_METADATA_KEY: &str = "__nacos.ai.mcp.service__";
 /// Instance metadata key for the version that the instance serves.
-pub const INSTANCE_VERSION: &str = "_mcp_server_version";
+pub const INSTANCE_VERSION_KEY: &str = "_mcp_server_version";
 
 /// Server fields that are computed for each response, and therefore not stored.
 pub const COMPUTED_FIELDS: [&str; 6] = [
@@ -50,7 +52,7 @@ pub const COMPUTED_FIELDS: [&str; 6] = [
 ];
 
 /// Summary field that an operator uses to disable the server.
-pub const ENABLED: &str = "enabled";
+pub const ENABLED_FIELD: &str = "enabled";
 
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
@@ -69,17 +71,17 @@ const SHARED_FIELDS: [&str; 10] = [
 ];
 
 /// Data ID of a server's summary.
-pub fn summary_id(id: &str) -> String {
+pub fn summary_data_id(id: &str) -> String {
     format!("{id}{SUMMARY_SUFFIX}")
 }
 
 /// Extracts the server ID from the Data ID of a summary.
-pub fn id_of(data_id: &str) -> Option<&str> {
+pub fn parse_summary_data_id(data_id: &str) -> Option<&str> {
     data_id.strip_suffix(SUMMARY_SUFFIX)
 }
 
 /// Data ID of a version.
-pub fn server_id(id: &str, version: &str) -> String {
+pub fn version_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-server.json")
 }
 
@@ -90,36 +92,36 @@ pub fn parse_version_data_id(data_id: &str) -> Option<(&str, &str)> {
 }
 
 /// Groups and Data IDs of a version's configs, in the order in which gateways look them up.
-pub fn configs_of(id: &str, version: &str) -> [(&'static str, String); 3] {
+pub fn version_config_keys(id: &str, version: &str) -> [(&'static str, String); 3] {
     [
-        (TOOLS, tools_id(id, version)),
-        (RESOURCES, resources_id(id, version)),
-        (SERVERS, server_id(id, version)),
+        (MCP_TOOLS_GROUP, tools_data_id(id, version)),
+        (MCP_RESOURCES_GROUP, resources_data_id(id, version)),
+        (MCP_SERVER_GROUP, version_data_id(id, version)),
     ]
 }
 
 /// Data ID of a version's tools.
-pub fn tools_id(id: &str, version: &str) -> String {
+pub fn tools_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-tools.json")
 }
 
 /// Data ID of a version's resources.
-pub fn resources_id(id: &str, version: &str) -> String {
+pub fn resources_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-resources.json")
 }
 
 /// Derives the ID of a new server from its name, so that two clients that release the same name concurrently conflict
 /// instead of creating two servers.
-pub fn new_id(namespace: &str, name: &str) -> String {
+pub fn derive_server_id(namespace: &str, name: &str) -> String {
     let Md5(mut bytes) = Md5::of(format!("mcp\0{namespace}\0{name}").as_bytes());
     // RFC 9562: version 3 (name-based), variant 10.
     bytes[6] = bytes[6] & 0x0f | 0x30;
     bytes[8] = bytes[8] & 0x3f | 0x80;
-    uuid(bytes)
+    format_uuid(bytes)
 }
 
 /// Formats a UUID in the standard hyphenated form.
-pub fn uuid(bytes: [u8; 16]) -> String {
+pub fn format_uuid(bytes: [u8; 16]) -> String {
     let digits = format!("{:032x}", u128::from_be_bytes(bytes));
     let parts = [0..8, 8..12, 12..16, 16..20, 20..32];
     let parts = parts.map(|range| digits.get(range).unwrap_or_default());
@@ -140,15 +142,15 @@ pub fn is_uuid(text: &str) -> bool {
 }
 
 /// The version of a specification, which may be in either of two fields.
-pub fn version_of(server: &Object) -> Option<&str> {
+pub fn specification_version(server: &Object) -> Option<&str> {
     let detail = server.get("versionDetail").and_then(Value::as_object);
     detail
-        .and_then(|detail| text(detail, "version"))
-        .or_else(|| text(server, "version"))
+        .and_then(|detail| string_field(detail, "version"))
+        .or_else(|| string_field(server, "version"))
 }
 
 /// Whether a specification requests that its version become the latest.
-pub fn wants_latest(server: &Object) -> bool {
+pub fn is_marked_latest(server: &Object) -> bool {
     let asked = server
         .get("versionDetail")
         .and_then(|detail| detail.get("is_latest"));
@@ -157,7 +159,7 @@ pub fn wants_latest(server: &Object) -> bool {
 
 /// Whether clients start the server themselves, so that it has no address.
 pub fn is_local(server: &Object) -> bool {
-    text(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
+    string_field(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
 }
 
 /// A reference to the service whose instances provide an endpoint.
@@ -177,7 +179,7 @@ impl ServiceRef {
     /// Parses a reference. All three parts of the name are required.
     pub fn read(value: &Value) -> Option<ServiceRef> {
         let fields = value.as_object()?;
-        let part = |name| text(fields, name).map(str::to_owned);
+        let part = |name| string_field(fields, name).map(str::to_owned);
         Some(ServiceRef {
             namespace: part("namespaceId")?,
             group: part("groupName")?,
@@ -187,7 +189,7 @@ impl ServiceRef {
     }
 
     /// Serializes the reference for storage.
-    pub fn write(&self) -> Value {
+    pub fn to_config_content(&self) -> Value {
         let mut written = json!({
             "namespaceId": self.namespace,
             "groupName": self.group,
@@ -201,8 +203,8 @@ impl ServiceRef {
 }
 
 /// Name of the MCP server, in the service's namespace, for which the registry creates this service.
-pub fn owner_of(service: &ServiceKey) -> Option<String> {
-    server_name_from_service(service.name()).filter(|_| service.group() == ENDPOINTS)
+pub fn owning_server_name(service: &ServiceKey) -> Option<String> {
+    server_name_from_service(service.name()).filter(|_| service.group() == MCP_ENDPOINT_GROUP)
 }
 
 /// Encodes a server name for use in its service names. A name that is invalid for a service is encoded like an agent
@@ -216,17 +218,17 @@ fn encode_server_name(name: &str) -> String {
 
 /// Extracts the server name from the name of a service that the registry created.
 fn server_name_from_service(service: &str) -> Option<String> {
-    let name = name_in_service(service)?;
+    let name = name_from_service_name(service)?;
     Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
 }
 
 /// The service in which the instances that serve a version register.
-pub fn service_of(server: &Object) -> Option<ServiceRef> {
+pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
     let remote = server.get("remoteServerConfig")?.as_object()?;
     // With the protocol `http`, the backend is an application that does not speak MCP. A gateway in front of it serves
     // MCP.
-    if text(server, "protocol") == Some("http")
-        && let Some(Some(front)) = front_services(remote).next()
+    if string_field(server, "protocol") == Some("http")
+        && let Some(Some(front)) = frontend_service_refs(remote).next()
     {
         return Some(front);
     }
@@ -234,17 +236,19 @@ pub fn service_of(server: &Object) -> Option<ServiceRef> {
 }
 
 /// All services that a specification refers to.
-pub fn references(server: &Object) -> Vec<ServiceRef> {
+pub fn service_references(server: &Object) -> Vec<ServiceRef> {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return Vec::new();
     };
     let back = remote.get("serviceRef").and_then(ServiceRef::read);
-    back.into_iter().chain(front_services(remote).flatten()).collect()
+    back.into_iter()
+        .chain(frontend_service_refs(remote).flatten())
+        .collect()
 }
 
 /// The service of each front endpoint of the type `REF`; `None` for an incomplete reference.
-fn front_services(remote: &Object) -> impl Iterator<Item = Option<ServiceRef>> {
-    let front = list(remote, "frontEndpointConfigList").iter();
+fn frontend_service_refs(remote: &Object) -> impl Iterator<Item = Option<ServiceRef>> {
+    let front = array_field(remote, "frontEndpointConfigList").iter();
     front
         .filter(|one| one.get("endpointType").is_some_and(|kind| kind == "REF"))
         .map(|one| ServiceRef::read(one.get("endpointData")?))
@@ -257,7 +261,7 @@ pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
         *remote = json!({});
     }
     if let Some(remote) = remote.as_object_mut() {
-        remote.insert("serviceRef".to_owned(), service.write());
+        remote.insert("serviceRef".to_owned(), service.to_config_content());
     }
 }
 
@@ -282,7 +286,7 @@ pub fn addresses(
     });
     let back: Vec<_> = back.collect();
     let mut front = Vec::new();
-    for one in list(remote, "frontEndpointConfigList")
+    for one in array_field(remote, "frontEndpointConfigList")
         .iter()
         .filter_map(Value::as_object)
     {
@@ -290,7 +294,7 @@ pub fn addresses(
             let field = |name: &str| one.get(name).cloned();
             endpoint(address, field("protocol"), field("path"), field("headers"))
         };
-        match text(one, "endpointType") {
+        match string_field(one, "endpointType") {
             Some("REF") => {
                 let service = one.get("endpointData").and_then(ServiceRef::read);
                 front.extend(
@@ -301,9 +305,9 @@ pub fn addresses(
                 );
             }
             Some("DIRECT") => {
-                let is_plain = text(one, "protocol") == Some("http");
-                let address =
-                    text(one, "endpointData").map(|text| split(text, if is_plain { 80 } else { 443 }));
+                let is_plain = string_field(one, "protocol") == Some("http");
+                let address = string_field(one, "endpointData")
+                    .map(|text| parse_host_port(text, if is_plain { 80 } else { 443 }));
                 front.extend(address.iter().map(filled));
             }
             _ => front.extend(back.iter().cloned()),
@@ -331,8 +335,8 @@ fn endpoint(
 }
 
 /// Parses `host:port`, or a host without a port.
-fn split(text: &str, default_port: u16) -> Address {
-    let (host, port) = address::split(text);
+fn parse_host_port(text: &str, default_port: u16) -> Address {
+    let (host, port) = address::split_host_port(text);
     (host.to_owned(), port.unwrap_or(default_port))
 }
 
@@ -351,7 +355,7 @@ impl Summary {
 
     /// Name of the server.
     pub fn name(&self) -> &str {
-        text(&self.0, "name").unwrap_or_default()
+        string_field(&self.0, "name").unwrap_or_default()
     }
 
     /// Versions of the server, in the order in which they were released.
@@ -366,7 +370,7 @@ impl Summary {
 
     /// The versions as clients see them.
     pub fn all_versions(&self) -> Value {
-        summary::marked(&self.0, IS_LATEST_FIELD)
+        summary::version_details_with_latest_flag(&self.0, IS_LATEST_FIELD)
     }
 
     /// One version as clients see it.
@@ -379,14 +383,14 @@ impl Summary {
     }
 
     /// Adds a version or records that it was released again. With `as_latest` it becomes the latest.
-    pub fn release(&mut self, id: &str, server: &Object, as_latest: bool, now_ms: i64) {
-        let version = version_of(server).unwrap_or_default().to_owned();
+    pub fn release_version(&mut self, id: &str, server: &Object, as_latest: bool, now_ms: i64) {
+        let version = specification_version(server).unwrap_or_default().to_owned();
         self.0.insert("id".to_owned(), id.into());
         let is_first = self.versions().next().is_none();
-        let mut all = list(&self.0, "versionDetails").to_vec();
+        let mut all = array_field(&self.0, "versionDetails").to_vec();
         all.retain(|detail| detail.is_object());
         let is_it = |detail: &&mut Value| detail.get("version").is_some_and(|found| *found == version);
-        let detail = json!({"version": version, "release_date": utc(now_ms)});
+        let detail = json!({"version": version, "release_date": format_utc_timestamp(now_ms)});
         match all.iter_mut().find(is_it) {
             Some(known) => *known = detail,
             None => all.push(detail),
@@ -394,14 +398,14 @@ impl Summary {
         self.0.insert("versionDetails".to_owned(), all.into());
         self.remove_hidden(&version);
         if as_latest || is_first {
-            self.describe(server);
+            self.copy_shared_fields(server);
             self.0.insert("latestPublishedVersion".to_owned(), version.into());
         }
         self.mark_latest();
     }
 
     /// Copies the shared fields from one version. A disabled server stays disabled.
-    pub fn describe(&mut self, server: &Object) {
+    pub fn copy_shared_fields(&mut self, server: &Object) {
         let common = SHARED_FIELDS.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
             Some(((*name).to_owned(), value.clone()))
@@ -409,16 +413,16 @@ impl Summary {
         let common: Vec<_> = common.collect();
         self.0.retain(|name, _| !SHARED_FIELDS.contains(&name.as_str()));
         self.0.extend(common);
-        if self.0.get(ENABLED) != Some(&Value::Bool(false)) {
-            let is_enabled = server.get(ENABLED) != Some(&Value::Bool(false));
-            self.0.insert(ENABLED.to_owned(), is_enabled.into());
+        if self.0.get(ENABLED_FIELD) != Some(&Value::Bool(false)) {
+            let is_enabled = server.get(ENABLED_FIELD) != Some(&Value::Bool(false));
+            self.0.insert(ENABLED_FIELD.to_owned(), is_enabled.into());
         }
     }
 
     /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
     /// version remains.
-    pub fn remove(&mut self, version: &str) -> bool {
-        summary::remove(&mut self.0, version, IS_LATEST_FIELD)
+    pub fn remove_version(&mut self, version: &str) -> bool {
+        summary::remove_version(&mut self.0, version, IS_LATEST_FIELD)
     }
 
     fn mark_latest(&mut self) {
@@ -435,7 +439,7 @@ impl Summary {
             ("version", Some(version.into())),
             ("versionDetail", self.version(version)),
             ("allVersions", Some(self.all_versions())),
-            (ENABLED, self.0.get(ENABLED).cloned()),
+            (ENABLED_FIELD, self.0.get(ENABLED_FIELD).cloned()),
             ("status", self.0.get("status").cloned()),
         ];
         server.extend(
@@ -446,18 +450,18 @@ impl Summary {
     }
 
     /// Converts the summary into a list item.
-    pub fn listed(mut self) -> Object {
+    pub fn into_list_item(mut self) -> Object {
         if let Some(latest) = self.latest().map(str::to_owned) {
             let detail = self.version(&latest).unwrap_or_default();
             self.0.insert("versionDetail".to_owned(), detail);
             self.0.insert("version".to_owned(), latest.into());
         }
-        self.0.entry(ENABLED).or_insert(true.into());
+        self.0.entry(ENABLED_FIELD).or_insert(true.into());
         self.0
     }
 
     /// Serializes the summary as config content.
-    pub fn write(&self) -> String {
+    pub fn to_config_content(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
 }
@@ -475,11 +479,11 @@ mod tests {
 
     #[test]
     fn ids_are_name_based_uuids() {
-        let id = new_id("", "weather");
+        let id = derive_server_id("", "weather");
         assert!(is_uuid(&id), "{id}");
-        assert_eq!(id, new_id("", "weather"));
-        assert_ne!(id, new_id("dev", "weather"));
-        assert_eq!(id_of(&summary_id(&id)), Some(id.as_str()));
+        assert_eq!(id, derive_server_id("", "weather"));
+        assert_ne!(id, derive_server_id("dev", "weather"));
+        assert_eq!(parse_summary_data_id(&summary_data_id(&id)), Some(id.as_str()));
         for wrong in [
             "",
             "x",
@@ -500,10 +504,10 @@ mod tests {
             )
         };
         let mut summary = Summary::default();
-        summary.release("7", &server("1.0.0"), false, 0);
+        summary.release_version("7", &server("1.0.0"), false, 0);
         assert_eq!(summary.latest(), Some("1.0.0"), "the first version is the latest");
-        summary.release("7", &server("1.10.0"), false, 1_000);
-        summary.release("7", &server("1.9.0"), true, 2_000);
+        summary.release_version("7", &server("1.10.0"), false, 1_000);
+        summary.release_version("7", &server("1.9.0"), true, 2_000);
         assert_eq!(
             summary.versions().collect::<Vec<_>>(),
             ["1.0.0", "1.10.0", "1.9.0"]
@@ -512,16 +516,16 @@ mod tests {
             (summary.latest(), &summary.0["description"]),
             (Some("1.9.0"), &json!("1.9.0"))
         );
-        let again = Summary::read(summary.write().as_bytes()).expect("a summary");
+        let again = Summary::read(summary.to_config_content().as_bytes()).expect("a summary");
         assert_eq!(again, summary);
         assert_eq!(
             summary.version("1.9.0"),
             Some(json!({"version": "1.9.0", "release_date": "1970-01-01T00:00:02Z", "is_latest": true}))
         );
-        assert!(summary.remove("1.9.0"));
+        assert!(summary.remove_version("1.9.0"));
         assert_eq!(summary.latest(), Some("1.10.0"));
-        assert!(summary.remove("1.0.0"));
-        assert!(!summary.remove("1.10.0"));
+        assert!(summary.remove_version("1.0.0"));
+        assert!(!summary.remove_version("1.10.0"));
         assert_eq!(summary.latest(), None);
         for wrong in ["", "[]", "{}", r#"{"name":""}"#, r#"{"name":7}"#] {
             assert_eq!(Summary::read(wrong.as_bytes()), None, "{wrong}");
@@ -532,15 +536,15 @@ mod tests {
     fn version_changes_keep_server_disabled() {
         let server = |version: &str| object(json!({"name": "weather", "version": version, "enabled": true}));
         let mut summary = Summary::default();
-        summary.release("7", &server("1"), true, 0);
-        assert_eq!(summary.0[ENABLED], true);
-        summary.0.insert(ENABLED.to_owned(), false.into());
-        summary.release("7", &server("2"), true, 0);
+        summary.release_version("7", &server("1"), true, 0);
+        assert_eq!(summary.0[ENABLED_FIELD], true);
+        summary.0.insert(ENABLED_FIELD.to_owned(), false.into());
+        summary.release_version("7", &server("2"), true, 0);
         for version in ["1", "2"] {
-            summary.hide(version, crate::ai::resource::State::Offline, 0);
+            summary.hide_version(version, crate::ai::resource::State::Offline, 0);
         }
-        summary.release("7", &server("3"), true, 0);
-        assert_eq!(summary.0[ENABLED], false);
+        summary.release_version("7", &server("3"), true, 0);
+        assert_eq!(summary.0[ENABLED_FIELD], false);
     }
 
     #[test]
@@ -565,11 +569,11 @@ mod tests {
         ];
         assert_eq!(front, [vec![first], others.to_vec()].concat());
         assert_eq!(
-            service_of(&server).map(|service| service.service),
+            backend_service_ref(&server).map(|service| service.service),
             Some("front".to_owned())
         );
         let mut local = object(json!({"protocol": "stdio"}));
-        assert!(is_local(&local) && service_of(&local).is_none());
+        assert!(is_local(&local) && backend_service_ref(&local).is_none());
         let service = ServiceRef {
             group: "g".to_owned(),
             ..ServiceRef::default()

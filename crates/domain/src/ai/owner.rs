@@ -7,9 +7,9 @@ use crate::model::Attributes;
 /// application name.
 pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
     let tag = match group {
-        agent::AGENTS => agent::AGENT_TAG,
-        agent::CARDS => agent::CARD_TAG,
-        group if is_mcp_group(group) => mcp::TAG,
+        agent::AGENT_SUMMARY_GROUP => agent::AGENT_TAG,
+        agent::AGENT_CARD_GROUP => agent::CARD_TAG,
+        group if is_mcp_group(group) => mcp::MCP_CONFIG_TAG,
         _ => return None,
     };
     let is_tagged = attributes.tags.iter().any(|one| **one == *tag);
@@ -18,10 +18,16 @@ pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
 
 /// Whether a config is only internal storage for an MCP server or an agent. Users may have their own group named
 /// `agent`.
-pub fn is_storage(group: &str, attributes: &Attributes) -> bool {
+pub fn is_internal_ai_config(group: &str, attributes: &Attributes) -> bool {
     is_mcp_group(group) || owner(group, attributes).is_some()
 }
 
 fn is_mcp_group(group: &str) -> bool {
-    [mcp::VERSIONS, mcp::SERVERS, mcp::TOOLS, mcp::RESOURCES].contains(&group)
+    [
+        mcp::MCP_SUMMARY_GROUP,
+        mcp::MCP_SERVER_GROUP,
+        mcp::MCP_TOOLS_GROUP,
+        mcp::MCP_RESOURCES_GROUP,
+    ]
+    .contains(&group)
 }

@@ -10,7 +10,7 @@
 //! steps.
 //!
 //! [`Resource`] has one method for each change, which returns the contents to store or remove. The server proposes the
-//! entire changed resource, on the condition that it was not modified in the meantime ([`Put`]), so that the state
+//! entire changed resource, on the condition that it was not modified in the meantime ([`AiResourceWrite`]), so that the state
 //! machine needs none of these rules.
 
 use std::collections::BTreeMap;
@@ -28,9 +28,9 @@ pub const LABELS_MAX: usize = 100;
 /// Maximum length of a label, a tag, an owner or a name, in bytes.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
-pub const TEXT_MAX: usize = 2_048;
+pub const DESCRIPTION_CHARS_MAX: usize = 2_048;
 /// The label reserved by the server.
-pub const LATEST: &str = "latest";
+pub const LATEST_LABEL: &str = "latest";
 
 /// Kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -140,7 +140,7 @@ pub struct Resource {
     pub owner: Box<str>,
     /// Search tags.
     pub tags: Vec<Box<str>>,
-    /// Versions by label, without [`LATEST`].
+    /// Versions by label, without [`LATEST_LABEL`].
     pub labels: BTreeMap<Box<str>, Box<str>>,
     /// Versions in creation order.
     pub versions: Vec<StoredVersion>,
@@ -163,7 +163,7 @@ pub struct Content {
 
 /// A conditional write of a resource, as proposed to the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Put {
+pub struct AiResourceWrite {
     /// The resource.
     pub key: Key,
     /// Revision that the change is based on; 0 for a new resource. The change is rejected if the revision differs.
@@ -175,7 +175,7 @@ pub struct Put {
 }
 
 /// Contents by version that a change stores; `None` removes one.
-pub type Contents = Vec<(Box<str>, Option<Bytes>)>;
+pub type VersionContentChanges = Vec<(Box<str>, Option<Bytes>)>;
 
 /// Reason why a change is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -220,7 +220,7 @@ impl AiResourceError {
     }
 
     /// Whether this is a "not found" error.
-    pub fn is_missing(&self) -> bool {
+    pub fn is_not_found(&self) -> bool {
         matches!(self, AiResourceError::NoVersion(_) | AiResourceError::NoDraft)
     }
 }
@@ -237,7 +237,7 @@ impl Resource {
     }
 
     /// The versions that are served to clients.
-    pub fn online(&self) -> impl Iterator<Item = &StoredVersion> {
+    pub fn online_versions(&self) -> impl Iterator<Item = &StoredVersion> {
         self.versions
             .iter()
             .filter(|stored| stored.state == State::Online)
@@ -245,13 +245,18 @@ impl Resource {
 
     /// The highest online version.
     pub fn latest(&self) -> Option<&StoredVersion> {
-        self.online()
+        self.online_versions()
             .max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
     /// Selects the version for a client that specifies a version, a label or neither. An unknown label selects the
     /// latest version for prompts, and no version for skills.
-    pub fn select(&self, kind: Kind, version: Option<&str>, label: Option<&str>) -> Option<&StoredVersion> {
+    pub fn select_version(
+        &self,
+        kind: Kind,
+        version: Option<&str>,
+        label: Option<&str>,
+    ) -> Option<&StoredVersion> {
         if self.is_disabled {
             return None;
         }
@@ -261,7 +266,7 @@ impl Resource {
         };
         match (version, label) {
             (Some(version), _) => online(version),
-            (None, None | Some(LATEST)) => self.latest(),
+            (None, None | Some(LATEST_LABEL)) => self.latest(),
             (None, Some(label)) => {
                 let labelled = self.labels.get(label).and_then(|version| online(version));
                 labelled.or_else(|| (kind == Kind::Prompt).then(|| self.latest()).flatten())
@@ -279,7 +284,7 @@ impl Resource {
         wanted: Option<&str>,
         overwrite: bool,
         content: Content,
-    ) -> Result<(Box<str>, Contents), AiResourceError> {
+    ) -> Result<(Box<str>, VersionContentChanges), AiResourceError> {
         let draft = self
             .versions
             .iter()
@@ -297,7 +302,7 @@ impl Resource {
                 return Err(refusal);
             }
         };
-        let mut contents: Contents = replaced
+        let mut contents: VersionContentChanges = replaced
             .into_iter()
             .map(|(_, draft)| (draft.version, None))
             .collect();
@@ -345,7 +350,7 @@ impl Resource {
     }
 
     /// The highest version that was ever published. It may be offline now.
-    pub fn newest(&self) -> Option<&StoredVersion> {
+    pub fn highest_published_version(&self) -> Option<&StoredVersion> {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         published.max_by_key(|stored| Version::parse_short(&stored.version))
     }
@@ -357,9 +362,9 @@ impl Resource {
 
     /// Chooses the version for a skill upload, which may specify one. If that is not higher than all published
     /// versions, the next version is used.
-    pub fn upload_version(&self, named: Option<Version>) -> Version {
+    pub fn choose_upload_version(&self, named: Option<Version>) -> Version {
         let newest = self
-            .newest()
+            .highest_published_version()
             .and_then(|stored| Version::parse_short(&stored.version));
         match (named, newest) {
             (Some(named), Some(newest)) if named <= newest => newest.next(),
@@ -373,7 +378,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or a label points to it.
-    pub fn delete_version(&mut self, version: &str) -> Result<Contents, AiResourceError> {
+    pub fn delete_version(&mut self, version: &str) -> Result<VersionContentChanges, AiResourceError> {
         self.version(version)
             .ok_or_else(|| AiResourceError::NoVersion(truncate_for_message(version)))?;
         if let Some((label, _)) = self.labels.iter().find(|(_, labelled)| ***labelled == *version) {
@@ -384,7 +389,7 @@ impl Resource {
     }
 
     /// Deletes all published versions except the `kept` highest ones, the latest one, and those with a label.
-    pub fn delete_old(&mut self, kept: usize) -> Contents {
+    pub fn prune_old_versions(&mut self, kept: usize) -> VersionContentChanges {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         let mut old: Vec<_> = published.map(|stored| stored.version.clone()).collect();
         old.sort_by_cached_key(|version| Version::parse_short(version));
@@ -408,7 +413,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no draft.
-    pub fn change_draft(&mut self, content: Content) -> Result<Contents, AiResourceError> {
+    pub fn change_draft(&mut self, content: Content) -> Result<VersionContentChanges, AiResourceError> {
         let draft = self
             .versions
             .iter_mut()
@@ -427,7 +432,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no draft.
-    pub fn delete_draft(&mut self) -> Result<Contents, AiResourceError> {
+    pub fn delete_draft(&mut self) -> Result<VersionContentChanges, AiResourceError> {
         let draft = self.draft().ok_or(AiResourceError::NoDraft)?.version.clone();
         self.versions.retain(|stored| stored.version != draft);
         Ok(vec![(draft, None)])
@@ -503,14 +508,14 @@ impl Resource {
         Ok(())
     }
 
-    /// Replaces the labels. [`LATEST`] is reserved and ignored.
+    /// Replaces the labels. [`LATEST_LABEL`] is reserved and ignored.
     ///
     /// # Errors
     /// A label does not point to a published version, or there are too many labels.
     pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), AiResourceError> {
         let labels: BTreeMap<_, _> = labels
             .into_iter()
-            .filter(|(label, _)| &**label != LATEST)
+            .filter(|(label, _)| &**label != LATEST_LABEL)
             .collect();
         if labels.len() > LABELS_MAX
             || labels
@@ -537,17 +542,17 @@ impl Resource {
         Ok(())
     }
 
-    /// The labels as clients see them, with [`LATEST`].
+    /// The labels as clients see them, with [`LATEST_LABEL`].
     pub fn labels_with_latest(&self) -> BTreeMap<Box<str>, Box<str>> {
         let latest = self
             .latest()
-            .map(|stored| (LATEST.into(), stored.version.clone()));
+            .map(|stored| (LATEST_LABEL.into(), stored.version.clone()));
         self.labels.clone().into_iter().chain(latest).collect()
     }
 }
 
 /// Parses tags from a comma-separated list or a JSON array.
-pub fn read_tags(text: &str) -> Vec<Box<str>> {
+pub fn parse_tags(text: &str) -> Vec<Box<str>> {
     let listed: Option<Vec<String>> = serde_json::from_str(text).ok();
     let listed = listed.unwrap_or_else(|| text.split(',').map(str::to_owned).collect());
     let tags = listed.iter().map(|tag| tag.trim()).filter(|tag| !tag.is_empty());
@@ -589,7 +594,7 @@ mod tests {
         }
     }
 
-    fn drafted(resource: &mut Resource, wanted: Option<&str>) -> String {
+    fn create_test_draft(resource: &mut Resource, wanted: Option<&str>) -> String {
         let (version, contents) = resource
             .create_draft(wanted, false, content("x"))
             .expect("a draft");
@@ -600,9 +605,9 @@ mod tests {
     #[test]
     fn version_moves_from_draft_to_online_to_offline() {
         let mut resource = Resource::default();
-        assert_eq!(drafted(&mut resource, None), "0.0.1");
+        assert_eq!(create_test_draft(&mut resource, None), "0.0.1");
         assert_eq!(
-            resource.select(Kind::Prompt, None, None),
+            resource.select_version(Kind::Prompt, None, None),
             None,
             "nobody sees a draft"
         );
@@ -619,14 +624,14 @@ mod tests {
             resource.version("0.0.1").map(|stored| stored.modified_ms),
             Some(2)
         );
-        assert_eq!(drafted(&mut resource, Some("1.0.0")), "1.0.0");
+        assert_eq!(create_test_draft(&mut resource, Some("1.0.0")), "1.0.0");
         assert_eq!(resource.force_publish("1.0.0", 4), Ok(()));
         assert_eq!(resource.latest().map(|stored| &*stored.version), Some("1.0.0"));
         resource.take_offline("1.0.0", 5).expect("it was published");
         assert_eq!(
             resource
                 .labels_with_latest()
-                .get(LATEST)
+                .get(LATEST_LABEL)
                 .map(|version| &**version),
             Some("0.0.1")
         );
@@ -645,7 +650,7 @@ mod tests {
     #[test]
     fn draft_can_be_replaced_and_deleted() {
         let mut resource = Resource::default();
-        drafted(&mut resource, Some("2.0.0"));
+        create_test_draft(&mut resource, Some("2.0.0"));
         let (version, contents) = resource
             .create_draft(Some("2.0.1"), true, content("y"))
             .expect("replaces it");
@@ -665,10 +670,10 @@ mod tests {
     fn pruning_keeps_labelled_versions() {
         let mut resource = Resource::default();
         for version in ["1.10.0", "1.2.0", "1.3.0", "1.4.0", "2.0.0"] {
-            drafted(&mut resource, Some(version));
+            create_test_draft(&mut resource, Some(version));
             resource.submit(None, 1).expect("a draft");
         }
-        drafted(&mut resource, Some("0.1.0"));
+        create_test_draft(&mut resource, Some("0.1.0"));
         resource.take_offline("2.0.0", 2).expect("it was published");
         resource.labels.insert("stable".into(), "1.2.0".into());
         assert!(matches!(
@@ -677,7 +682,7 @@ mod tests {
         ));
         assert!(resource.delete_version("9.0.0").is_err());
         assert_eq!(resource.delete_version("1.3.0"), Ok(vec![("1.3.0".into(), None)]));
-        assert_eq!(resource.delete_old(1), [("1.4.0".into(), None)]);
+        assert_eq!(resource.prune_old_versions(1), [("1.4.0".into(), None)]);
         let left: Vec<_> = resource.versions.iter().map(|stored| &*stored.version).collect();
         assert_eq!(left, ["1.10.0", "1.2.0", "2.0.0", "0.1.0"]);
     }
@@ -685,17 +690,17 @@ mod tests {
     #[test]
     fn label_requires_published_version() {
         let mut resource = Resource::default();
-        drafted(&mut resource, Some("1.0.0"));
+        create_test_draft(&mut resource, Some("1.0.0"));
         let labels = |label: &str, version: &str| BTreeMap::from([(Box::from(label), Box::from(version))]);
         assert!(resource.set_labels(labels("stable", "1.0.0")).is_err());
         resource.submit(None, 1).expect("a draft");
-        drafted(&mut resource, Some("2.0.0"));
+        create_test_draft(&mut resource, Some("2.0.0"));
         resource.submit(None, 1).expect("a draft");
         resource
             .set_labels(labels("stable", "1.0.0"))
             .expect("it is published");
         let selected = |kind, version, label| {
-            let found = resource.select(kind, version, label);
+            let found = resource.select_version(kind, version, label);
             found.map(|stored| stored.version.to_string())
         };
         let some = |version: &str| Some(version.to_owned());
@@ -706,14 +711,14 @@ mod tests {
         );
         assert_eq!(selected(Kind::Prompt, None, Some("nosuch")), some("2.0.0"));
         assert_eq!(selected(Kind::Skill, None, Some("nosuch")), None);
-        assert_eq!(selected(Kind::Skill, None, Some(LATEST)), some("2.0.0"));
+        assert_eq!(selected(Kind::Skill, None, Some(LATEST_LABEL)), some("2.0.0"));
         assert_eq!(selected(Kind::Skill, Some("3.0.0"), None), None);
         let mut disabled = resource.clone();
         disabled.is_disabled = true;
-        assert_eq!(disabled.select(Kind::Skill, None, None), None);
+        assert_eq!(disabled.select_version(Kind::Skill, None, None), None);
         assert!(resource.set_labels(labels("stable", "3.0.0")).is_err());
         resource
-            .set_labels(labels(LATEST, "1.0.0"))
+            .set_labels(labels(LATEST_LABEL, "1.0.0"))
             .expect("it is ignored");
         assert!(resource.labels.is_empty());
     }

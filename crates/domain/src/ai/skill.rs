@@ -15,13 +15,13 @@ use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
 use super::version::Version;
-use super::{Object, text};
+use super::{Object, string_field};
 use crate::archive::paths;
 
 /// Maximum size of a zip file, in bytes.
-pub const PACKED_MAX: usize = 10 << 20;
+pub const ZIP_BYTES_MAX: usize = 10 << 20;
 /// Maximum total size of the files in an upload, in bytes.
-pub const UNPACKED_MAX: usize = 50 << 20;
+pub const UNPACKED_BYTES_MAX: usize = 50 << 20;
 /// Maximum number of files of an upload.
 pub const FILES_MAX: usize = 500;
 /// Maximum length of a skill's name.
@@ -30,13 +30,13 @@ pub const NAME_MAX: usize = 64;
 const PATH_MAX: usize = 512;
 /// Maximum number of entry signatures in a zip file. Nested zip files can add signatures beyond the number of entries.
 /// An index of this size takes a few MiB.
-const SIGNATURES_MAX: usize = 5_000;
+const ZIP_ENTRY_SIGNATURES_MAX: usize = 5_000;
 /// The file that marks a directory as a skill.
-pub const MAIN: &str = "SKILL.md";
+pub const SKILL_MD_FILE_NAME: &str = "SKILL.md";
 /// The file in which some registries record the version.
-const META: &str = "_meta.json";
+const META_FILE_NAME: &str = "_meta.json";
 /// Maximum number of paths listed in a message.
-const LISTED_MAX: usize = 20;
+const LISTED_PATHS_MAX: usize = 20;
 
 /// Files by path, with `/` between the parts.
 pub type Files = BTreeMap<String, File>;
@@ -52,7 +52,7 @@ pub struct File {
 
 impl File {
     /// A file that is not executable.
-    pub fn plain(content: impl Into<Vec<u8>>) -> File {
+    pub fn non_executable(content: impl Into<Vec<u8>>) -> File {
         File {
             content: content.into(),
             is_executable: false,
@@ -67,7 +67,7 @@ pub enum InvalidSkill {
     #[error("invalid zip file: {0}")]
     NoZip(String),
     /// The upload exceeds a limit.
-    #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
+    #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_BYTES_MAX >> 20, ZIP_BYTES_MAX >> 20)]
     TooLarge,
     /// A file is outside the directory, is a link, or has a name that is not valid on every operating system.
     #[error("file {0:?} is a link, is outside the skill directory, or has a name that is invalid on Windows")]
@@ -128,7 +128,7 @@ pub struct Skill {
     /// The version declared in `SKILL.md` or in the adjacent `_meta.json`. A parse error is relevant only when a new
     /// version is created.
     pub version: Result<Option<Version>, InvalidSkill>,
-    /// Files of the skill, with [`MAIN`].
+    /// Files of the skill, with [`SKILL_MD_FILE_NAME`].
     pub files: Files,
 }
 
@@ -152,22 +152,23 @@ pub fn check_name(name: &str) -> Result<(), InvalidSkill> {
 /// # Errors
 /// See [`InvalidSkill`].
 pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
-    if packed.len() > PACKED_MAX {
+    if packed.len() > ZIP_BYTES_MAX {
         return Err(InvalidSkill::TooLarge);
     }
     // The index is built before anything can be checked, so the number of entries is limited first.
     let signatures = packed.windows(4).filter(|bytes| *bytes == b"PK\x01\x02");
-    if signatures.take(SIGNATURES_MAX + 1).count() > SIGNATURES_MAX {
+    if signatures.take(ZIP_ENTRY_SIGNATURES_MAX + 1).count() > ZIP_ENTRY_SIGNATURES_MAX {
         return Err(InvalidSkill::TooLarge);
     }
     let no_zip = |error: &dyn std::fmt::Display| InvalidSkill::NoZip(error.to_string());
     let mut zip = ZipArchive::new(Cursor::new(packed)).map_err(|error| no_zip(&error))?;
-    let (mut files, mut rest) = (Files::new(), UNPACKED_MAX as u64);
+    let (mut files, mut rest) = (Files::new(), UNPACKED_BYTES_MAX as u64);
     for place in 0..zip.len() {
         let entry = zip.by_index(place).map_err(|error| no_zip(&error))?;
         let name = entry.name().map_err(|error| no_zip(&error))?;
         let unknown = || InvalidSkill::PathEncoding(name.chars().take(PATH_MAX).collect());
-        let path = paths::normal(&paths::decoded(entry.name_raw(), &name).ok_or_else(unknown)?);
+        let path =
+            paths::normalize_path(&paths::decode_entry_name(entry.name_raw(), &name).ok_or_else(unknown)?);
         // The entry `./` is the root directory.
         if path.is_empty() && entry.is_dir() {
             continue;
@@ -218,28 +219,25 @@ fn is_macos_metadata(path: &str) -> bool {
 
 /// The outermost directories that contain a `SKILL.md`. Each path ends with `/`, unless it is empty.
 fn skill_directories(files: &Files) -> Vec<String> {
-    let mains = files.keys().filter_map(|path| path.strip_suffix(MAIN));
-    let all: Vec<_> = mains
-        .filter(|folder| folder.is_empty() || folder.ends_with('/'))
-        .collect();
-    let is_inner = |folder: &str| {
-        all.iter()
-            .any(|other| *other != folder && folder.starts_with(other))
-    };
-    let outermost = all.iter().filter(|folder| !is_inner(folder));
-    outermost.map(|folder| (*folder).to_owned()).collect()
+    let mains = files
+        .keys()
+        .filter_map(|path| path.strip_suffix(SKILL_MD_FILE_NAME));
+    let all: Vec<_> = mains.filter(|dir| dir.is_empty() || dir.ends_with('/')).collect();
+    let is_inner = |dir: &str| all.iter().any(|other| *other != dir && dir.starts_with(other));
+    let outermost = all.iter().filter(|dir| !is_inner(dir));
+    outermost.map(|dir| (*dir).to_owned()).collect()
 }
 
 /// The files and directories of an upload that belong to no skill. A directory represents all its contents.
 pub fn paths_outside_skills(files: &Files) -> BTreeSet<String> {
-    let folders = skill_directories(files);
+    let dirs = skill_directories(files);
     let mut found = BTreeSet::new();
     for path in files.keys() {
-        if folders.iter().any(|folder| path.starts_with(folder)) {
+        if dirs.iter().any(|dir| path.starts_with(dir)) {
             continue;
         }
         let mut around = path.match_indices('/').filter_map(|(at, _)| path.get(..=at));
-        let unused = around.find(|around| !folders.iter().any(|folder| folder.starts_with(around)));
+        let unused = around.find(|around| !dirs.iter().any(|dir| dir.starts_with(around)));
         found.insert(unused.unwrap_or(path).trim_end_matches('/').to_owned());
     }
     found
@@ -248,7 +246,7 @@ pub fn paths_outside_skills(files: &Files) -> BTreeSet<String> {
 /// Formats paths for a message.
 pub fn format_paths(paths: impl IntoIterator<Item = String>) -> String {
     let mut paths = paths.into_iter();
-    let first: Vec<_> = paths.by_ref().take(LISTED_MAX).collect();
+    let first: Vec<_> = paths.by_ref().take(LISTED_PATHS_MAX).collect();
     match paths.count() {
         0 => first.join(", "),
         more => format!("{}, and {more} more", first.join(", ")),
@@ -256,21 +254,29 @@ pub fn format_paths(paths: impl IntoIterator<Item = String>) -> String {
 }
 
 /// Removes the files of a directory from `files` and returns them.
-fn take_directory(files: &mut Files, folder: &str) -> Files {
-    let inside = files.extract_if(.., |path, _| path.starts_with(folder));
-    let inside = inside.filter_map(|(path, file)| Some((path.strip_prefix(folder)?.to_owned(), file)));
+fn take_directory(files: &mut Files, dir: &str) -> Files {
+    let inside = files.extract_if(.., |path, _| path.starts_with(dir));
+    let inside = inside.filter_map(|(path, file)| Some((path.strip_prefix(dir)?.to_owned(), file)));
     inside.collect()
 }
 
 /// The version declared in the files.
 fn declared_version(fields: &front_matter::Fields, files: &Files) -> Result<Option<Version>, InvalidSkill> {
     let in_main = fields.get("version").or(fields.get("metadata.version"));
-    let in_main = in_main.map(|field| (format!("{MAIN}, line {}", field.line), field.text.clone()));
+    let in_main = in_main.map(|field| {
+        (
+            format!("{SKILL_MD_FILE_NAME}, line {}", field.line),
+            field.text.clone(),
+        )
+    });
     let beside = || {
-        let json = &files.get(META)?.content[..];
+        let json = &files.get(META_FILE_NAME)?.content[..];
         let meta: Object =
             serde_json::from_slice(json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)).ok()?;
-        Some((META.to_owned(), text(&meta, "version")?.to_owned()))
+        Some((
+            META_FILE_NAME.to_owned(),
+            string_field(&meta, "version")?.to_owned(),
+        ))
     };
     let Some((place, version)) = in_main.or_else(beside) else {
         return Ok(None);
@@ -289,13 +295,13 @@ impl Skill {
     /// # Errors
     /// See [`InvalidSkill`].
     pub fn from_files(mut files: Files) -> Result<Skill, InvalidSkill> {
-        let folders = skill_directories(&files);
-        let files = match folders.as_slice() {
+        let dirs = skill_directories(&files);
+        let files = match dirs.as_slice() {
             [] => return Err(InvalidSkill::NoMain),
-            [folder] => take_directory(&mut files, folder),
-            _ => return Err(InvalidSkill::Several(format_paths(folders))),
+            [dir] => take_directory(&mut files, dir),
+            _ => return Err(InvalidSkill::Several(format_paths(dirs))),
         };
-        let fields = front_matter::read(&files.get(MAIN).ok_or(InvalidSkill::NoMain)?.content)?;
+        let fields = front_matter::read(&files.get(SKILL_MD_FILE_NAME).ok_or(InvalidSkill::NoMain)?.content)?;
         let field = |name| fields.get(name).ok_or(InvalidSkill::Missing(name));
         let name = field("name")?;
         check_name(&name.text).map_err(|bad| InvalidSkill::NameAt(name.line, Box::new(bad)))?;
@@ -312,9 +318,9 @@ impl Skill {
         let others = paths_outside_skills(&files).into_iter();
         let mut failed: Vec<_> = others.map(|path| (path, InvalidSkill::NoMain)).collect();
         let mut skills: Vec<Skill> = Vec::new();
-        for folder in skill_directories(&files) {
-            let shown = folder.trim_end_matches('/').to_owned();
-            match Skill::from_files(take_directory(&mut files, &folder)) {
+        for dir in skill_directories(&files) {
+            let shown = dir.trim_end_matches('/').to_owned();
+            match Skill::from_files(take_directory(&mut files, &dir)) {
                 Ok(skill) if skills.iter().any(|other| other.name == skill.name) => {
                     failed.push((shown, InvalidSkill::Twice(skill.name)));
                 }
@@ -329,18 +335,19 @@ impl Skill {
     ///
     /// # Errors
     /// See [`InvalidSkill`].
-    pub fn from_packed(packed: &[u8]) -> Result<Skill, InvalidSkill> {
+    pub fn from_zip(packed: &[u8]) -> Result<Skill, InvalidSkill> {
         Skill::from_files(unpack(packed)?)
     }
 
     /// Whether both skills have the same file contents, ignoring the declared version.
     pub fn has_same_contents(&self, other: &Skill) -> bool {
-        let [own, others] = [self, other].map(|skill| skill.files.iter().filter(|(path, _)| *path != META));
+        let [own, others] =
+            [self, other].map(|skill| skill.files.iter().filter(|(path, _)| *path != META_FILE_NAME));
         own.clone().count() == others.clone().count()
             && own.zip(others).all(|((path, own), (other_path, other))| {
                 path == other_path
                     && (own.content == other.content
-                        || (path == MAIN
+                        || (path == SKILL_MD_FILE_NAME
                             && front_matter::differ_only_in_version(&own.content, &other.content)))
             })
     }
@@ -360,8 +367,8 @@ impl Skill {
     /// # Errors
     /// See [`InvalidSkill`].
     pub fn from_card(card: &Object) -> Result<Skill, InvalidSkill> {
-        let main = text(card, "skillMd").ok_or(InvalidSkill::NoMain)?;
-        let mut files = Files::from([(MAIN.to_owned(), File::plain(main))]);
+        let main = string_field(card, "skillMd").ok_or(InvalidSkill::NoMain)?;
+        let mut files = Files::from([(SKILL_MD_FILE_NAME.to_owned(), File::non_executable(main))]);
         let mut bytes = main.len();
         for one in card
             .get("resource")
@@ -371,44 +378,44 @@ impl Skill {
         {
             let Some(file) = one.1.as_object() else { continue };
             let by_key = one.0.rsplit_once("::");
-            let name = text(file, "name")
+            let name = string_field(file, "name")
                 .or(by_key.map(|(_, name)| name))
                 .unwrap_or(one.0);
-            let folder = text(file, "type").or(by_key.map(|(folder, _)| folder));
-            let path = folder.map_or_else(|| name.to_owned(), |folder| format!("{folder}/{name}"));
+            let dir = string_field(file, "type").or(by_key.map(|(dir, _)| dir));
+            let path = dir.map_or_else(|| name.to_owned(), |dir| format!("{dir}/{name}"));
             if !is_safe_path(&path) {
                 return Err(InvalidSkill::Path(path));
             }
             let content = file.get("content").and_then(Value::as_str).unwrap_or_default();
             bytes += content.len();
-            files.insert(path, File::plain(content));
+            files.insert(path, File::non_executable(content));
         }
-        if files.len() > FILES_MAX || bytes > UNPACKED_MAX {
+        if files.len() > FILES_MAX || bytes > UNPACKED_BYTES_MAX {
             return Err(InvalidSkill::TooLarge);
         }
         let mut skill = Skill::from_files(files)?;
-        if let Some(description) = text(card, "description") {
+        if let Some(description) = string_field(card, "description") {
             description.clone_into(&mut skill.description);
         }
         Ok(skill)
     }
 
     /// Serializes the skill in the format that [`Skill::from_card`] reads. The content of binary files is omitted.
-    pub fn card(&self) -> Value {
-        let others = self.files.iter().filter(|(path, _)| *path != MAIN);
+    pub fn to_card_json(&self) -> Value {
+        let others = self.files.iter().filter(|(path, _)| *path != SKILL_MD_FILE_NAME);
         let resource = others.map(|(path, file)| {
-            let (folder, name) = path.split_once('/').unwrap_or(("", path));
+            let (dir, name) = path.split_once('/').unwrap_or(("", path));
             let content = std::str::from_utf8(&file.content).ok();
-            let key = if folder.is_empty() {
+            let key = if dir.is_empty() {
                 name.to_owned()
             } else {
-                format!("{folder}::{name}")
+                format!("{dir}::{name}")
             };
-            (key, json!({"name": name, "type": folder, "content": content}))
+            (key, json!({"name": name, "type": dir, "content": content}))
         });
         let main = self
             .files
-            .get(MAIN)
+            .get(SKILL_MD_FILE_NAME)
             .map(|main| String::from_utf8_lossy(&main.content));
         json!({
             "name": self.name,
@@ -431,7 +438,7 @@ impl Skill {
 ///
 /// # Errors
 /// The zip file is too large.
-pub fn pack_files(files: &Files, folder: &str) -> Result<Vec<u8>, InvalidSkill> {
+pub fn pack_files(files: &Files, dir: &str) -> Result<Vec<u8>, InvalidSkill> {
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let failed = |error: &dyn std::fmt::Display| InvalidSkill::NoZip(error.to_string());
@@ -441,12 +448,12 @@ pub fn pack_files(files: &Files, folder: &str) -> Result<Vec<u8>, InvalidSkill> 
         } else {
             options
         };
-        zip.start_file(format!("{folder}{path}"), options)
+        zip.start_file(format!("{dir}{path}"), options)
             .map_err(|error| failed(&error))?;
         zip.write_all(&file.content).map_err(|error| failed(&error))?;
     }
     let packed = zip.finish().map_err(|error| failed(&error))?.into_inner();
-    if packed.len() > PACKED_MAX {
+    if packed.len() > ZIP_BYTES_MAX {
         return Err(InvalidSkill::TooLarge);
     }
     Ok(packed)

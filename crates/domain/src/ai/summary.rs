@@ -2,36 +2,36 @@
 
 use serde_json::Value;
 
-use super::{Object, list, text, version};
+use super::{Object, array_field, string_field, version};
 
-const DETAILS: &str = "versionDetails";
-const LATEST: &str = "latestPublishedVersion";
+const VERSION_DETAILS_FIELD: &str = "versionDetails";
+const LATEST_VERSION_FIELD: &str = "latestPublishedVersion";
 
 /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
 pub(super) fn read(content: &[u8]) -> Option<Object> {
     let summary: Object = serde_json::from_slice(content).ok()?;
-    text(&summary, "name")?;
+    string_field(&summary, "name")?;
     Some(summary)
 }
 
 /// The versions in the order in which they were released.
 pub(super) fn versions(summary: &Object) -> impl Iterator<Item = &str> {
-    let versions = list(summary, DETAILS).iter();
-    versions.filter_map(|detail| text(detail.as_object()?, "version"))
+    let versions = array_field(summary, VERSION_DETAILS_FIELD).iter();
+    versions.filter_map(|detail| string_field(detail.as_object()?, "version"))
 }
 
 /// The version for clients that specify none. Falls back to the highest version if none is marked as latest.
 pub(super) fn latest(summary: &Object) -> Option<&str> {
-    let published = text(summary, LATEST);
+    let published = string_field(summary, LATEST_VERSION_FIELD);
     published.or_else(|| versions(summary).max_by(|one, other| version::compare(one, other)))
 }
 
 /// The details of all versions, with the field `mark` set to whether the version is the latest.
-pub(super) fn marked(summary: &Object, mark: &str) -> Value {
+pub(super) fn version_details_with_latest_flag(summary: &Object, mark: &str) -> Value {
     let latest = latest(summary);
-    let mut all = list(summary, DETAILS).to_vec();
+    let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();
     for detail in all.iter_mut().filter_map(Value::as_object_mut) {
-        let is_latest = text(detail, "version") == latest;
+        let is_latest = string_field(detail, "version") == latest;
         detail.insert(mark.to_owned(), is_latest.into());
     }
     all.into()
@@ -39,17 +39,17 @@ pub(super) fn marked(summary: &Object, mark: &str) -> Value {
 
 /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any version
 /// remains.
-pub(super) fn remove(summary: &mut Object, version: &str, mark: &str) -> bool {
-    let mut all = list(summary, DETAILS).to_vec();
+pub(super) fn remove_version(summary: &mut Object, version: &str, mark: &str) -> bool {
+    let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();
     all.retain(|detail| detail.get("version").is_some_and(|found| found != version));
-    summary.insert(DETAILS.to_owned(), all.into());
-    if text(summary, LATEST) == Some(version) {
-        summary.remove(LATEST);
+    summary.insert(VERSION_DETAILS_FIELD.to_owned(), all.into());
+    if string_field(summary, LATEST_VERSION_FIELD) == Some(version) {
+        summary.remove(LATEST_VERSION_FIELD);
         if let Some(greatest) = latest(summary).map(str::to_owned) {
-            summary.insert(LATEST.to_owned(), greatest.into());
+            summary.insert(LATEST_VERSION_FIELD.to_owned(), greatest.into());
         }
     }
-    let marked = marked(summary, mark);
-    summary.insert(DETAILS.to_owned(), marked);
+    let marked = version_details_with_latest_flag(summary, mark);
+    summary.insert(VERSION_DETAILS_FIELD.to_owned(), marked);
     versions(summary).next().is_some()
 }

@@ -45,7 +45,7 @@ impl Version {
         let mut found = [0; 3];
         for (at, number) in found.iter_mut().enumerate() {
             *number = match parts.next() {
-                Some(digits) => whole_number(digits)?,
+                Some(digits) => parse_numeric_identifier(digits)?,
                 None if may_be_short && at > 0 => 0,
                 None => return None,
             };
@@ -55,7 +55,7 @@ impl Version {
             let is_text = part
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-            !part.is_empty() && is_text && (!is_number || whole_number(part).is_some())
+            !part.is_empty() && is_text && (!is_number || parse_numeric_identifier(part).is_some())
         };
         if parts.next().is_some() || pre_release.is_some_and(|text| !text.split('.').all(is_right)) {
             return None;
@@ -83,7 +83,7 @@ impl Version {
 }
 
 /// Parses a number without leading zeros.
-fn whole_number(digits: &str) -> Option<u64> {
+fn parse_numeric_identifier(digits: &str) -> Option<u64> {
     let is_right =
         digits.bytes().all(|byte| byte.is_ascii_digit()) && (digits == "0" || !digits.starts_with('0'));
     is_right.then(|| digits.parse().ok()).flatten()
@@ -108,7 +108,7 @@ impl Ord for Version {
             // A release comes after its pre-releases.
             ("", _) => Ordering::Greater,
             (_, "") => Ordering::Less,
-            (mine, theirs) => parts(mine).cmp(parts(theirs)),
+            (mine, theirs) => pre_release_sort_keys(mine).cmp(pre_release_sort_keys(theirs)),
         })
     }
 }
@@ -120,11 +120,13 @@ impl PartialOrd for Version {
 }
 
 /// The identifiers of a pre-release as sort keys: numeric ones sort before alphanumeric ones.
-fn parts(pre_release: &str) -> impl Iterator<Item = (bool, u64, &str)> {
-    pre_release.split('.').map(|part| match whole_number(part) {
-        Some(number) => (false, number, ""),
-        None => (true, 0, part),
-    })
+fn pre_release_sort_keys(pre_release: &str) -> impl Iterator<Item = (bool, u64, &str)> {
+    pre_release
+        .split('.')
+        .map(|part| match parse_numeric_identifier(part) {
+            Some(number) => (false, number, ""),
+            None => (true, 0, part),
+        })
 }
 
 /// Compares arbitrary strings: valid versions sort after all others.

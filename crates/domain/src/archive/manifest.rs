@@ -38,7 +38,7 @@ pub(super) enum Manifest {
 
 impl ManifestFormat {
     /// The format whose manifest has this file name.
-    pub(super) fn of(name: &str) -> Option<ManifestFormat> {
+    pub(super) fn from_file_name(name: &str) -> Option<ManifestFormat> {
         [ManifestFormat::V1, ManifestFormat::V2]
             .into_iter()
             .find(|form| form.name() == name)
@@ -68,7 +68,7 @@ impl ManifestFormat {
     }
 
     /// Adds a config to the manifest. Fields are sorted by name, as in Nacos.
-    pub(super) fn add(self, about: &ConfigDescriptor, path: &str, text: &mut String) {
+    pub(super) fn append_config(self, about: &ConfigDescriptor, path: &str, text: &mut String) {
         let Attributes {
             kind,
             app_name,
@@ -113,7 +113,7 @@ impl ManifestFormat {
                     text.push_str(beginning);
                     text.push_str(name);
                     text.push_str(": ");
-                    scalar(value, text);
+                    write_yaml_scalar(value, text);
                     text.push('\n');
                     beginning = "  ";
                 }
@@ -172,7 +172,7 @@ pub fn read_manifest(text: &[u8]) -> Result<BTreeMap<String, ConfigDescriptor>, 
 pub fn write_manifest(configs: &BTreeMap<String, ConfigDescriptor>) -> String {
     let mut text = ManifestFormat::V2.header().to_owned();
     for (path, about) in configs {
-        ManifestFormat::V2.add(about, path, &mut text);
+        ManifestFormat::V2.append_config(about, path, &mut text);
     }
     ManifestFormat::V2.finish(text)
 }
@@ -198,12 +198,15 @@ fn v1_key(group: &str, data_id: &str) -> String {
 impl Manifest {
     /// Removes and returns the config of an entry. `None` if the entry is not in the manifest, was already taken, or is
     /// not a config.
-    pub(super) fn take(&mut self, path: &str) -> Option<ConfigDescriptor> {
+    pub(super) fn take_descriptor(&mut self, path: &str) -> Option<ConfigDescriptor> {
         if let Manifest::V2(rows) = self {
             return rows.remove(path);
         }
         let (group, data_id) = path.split_once('/')?;
-        if data_id.contains('/') || ManifestFormat::of(data_id).is_some() || paths::is_os_metadata(path) {
+        if data_id.contains('/')
+            || ManifestFormat::from_file_name(data_id).is_some()
+            || paths::is_os_metadata(path)
+        {
             return None;
         }
         let app_name = match self {
@@ -233,16 +236,19 @@ impl Manifest {
 
 /// Parses the manifest as YAML 1.1, which Nacos writes, and falls back to YAML 1.2.
 fn parse_rows_any_yaml_version(text: &str) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
-    let as_it_is = || rows(text, &ReplacedCharacters::default());
+    let as_it_is = || parse_manifest_rows(text, &ReplacedCharacters::default());
     match yaml_1_1::to_yaml_1_2(text) {
-        Some((text, original)) => rows(&text, &original).or_else(|_| as_it_is()),
+        Some((text, original)) => parse_manifest_rows(&text, &original).or_else(|_| as_it_is()),
         None => as_it_is(),
     }
 }
 
 /// Parses `metadata`, a list of objects whose values are all strings. Scalars are read as strings even if YAML would
 /// give them another type, so that a name such as `0o17` is preserved.
-fn rows(text: &str, original: &ReplacedCharacters) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
+fn parse_manifest_rows(
+    text: &str,
+    original: &ReplacedCharacters,
+) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
     let (mut rows, mut depth) = (BTreeMap::new(), 0);
     let (mut row, mut name) = (BTreeMap::new(), None::<String>);
     // Line of the most recent key, starting at 1. A block scalar starts on the next line.
@@ -273,13 +279,16 @@ fn rows(text: &str, original: &ReplacedCharacters) -> Result<BTreeMap<String, Co
                 match name.take() {
                     None => (name, line) = (Some(value.into_owned()), span.start.line()),
                     Some(name) if is_binary => {
-                        row.insert(name, binary(&value).ok_or("a value is not valid base64")?);
+                        row.insert(
+                            name,
+                            decode_binary_scalar(&value).ok_or("a value is not valid base64")?,
+                        );
                     }
                     Some(name) => {
                         let is_null = style == ScalarStyle::Plain && matches!(&*value, "" | "~" | "null");
                         if !is_null {
                             let block_after = (style == ScalarStyle::Literal).then_some(line);
-                            row.insert(name, original.value(&value, block_after));
+                            row.insert(name, original.restore_value(&value, block_after));
                         }
                     }
                 }
@@ -291,7 +300,7 @@ fn rows(text: &str, original: &ReplacedCharacters) -> Result<BTreeMap<String, Co
     Ok(rows)
 }
 
-fn binary(value: &str) -> Option<String> {
+fn decode_binary_scalar(value: &str) -> Option<String> {
     let text: String = value.split_whitespace().collect();
     let bytes = base64::engine::general_purpose::STANDARD.decode(text).ok()?;
     String::from_utf8(bytes).ok()
@@ -304,7 +313,7 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescrip
     let (group, data_id) = (named(text("group"))?, named(text("dataId"))?);
     let path = text("file").map_or_else(|| paths::standard_path(&group, &data_id), String::from);
     let attributes = Attributes {
-        kind: kind(&text("type").unwrap_or_default(), &data_id),
+        kind: parse_config_type(&text("type").unwrap_or_default(), &data_id),
         app_name: text("appName").unwrap_or_default(),
         tags: Attributes::parse_tags(&text("configTags").unwrap_or_default()),
         description: text("desc"),
@@ -323,7 +332,7 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescrip
 
 /// Parses a config type. Also accepts file extensions such as `yml`. A missing or unknown type is inferred from the
 /// Data ID.
-fn kind(name: &str, data_id: &str) -> ConfigType {
+fn parse_config_type(name: &str, data_id: &str) -> ConfigType {
     let name = name.trim().to_ascii_lowercase();
     if let Some(known) = ConfigType::ALL.into_iter().find(|kind| kind.as_str() == name) {
         return known;
@@ -336,8 +345,8 @@ fn kind(name: &str, data_id: &str) -> ConfigType {
 
 /// Writes a string so that every YAML parser reads it back unchanged: unquoted if it has no special meaning, otherwise
 /// quoted.
-fn scalar(value: &str, text: &mut String) {
-    if is_plain(value) {
+fn write_yaml_scalar(value: &str, text: &mut String) {
+    if is_plain_scalar(value) {
         text.push_str(value);
     } else if value
         .chars()
@@ -360,7 +369,7 @@ fn scalar(value: &str, text: &mut String) {
     }
 }
 
-fn is_plain(value: &str) -> bool {
+fn is_plain_scalar(value: &str) -> bool {
     let is_word = |character: char| {
         character.is_alphanumeric() || matches!(character, '_' | '-' | '.' | '/' | ' ' | ',')
     };

@@ -8,12 +8,12 @@ pub(super) fn standard_path(group: &str, data_id: &str) -> String {
 }
 
 /// Path of a config's entry. It differs from the standard path for names that have a special meaning in a path.
-pub(super) fn of(group: &str, data_id: &str) -> String {
-    standard_path(&escaped(group), &escaped(data_id))
+pub(super) fn entry_path(group: &str, data_id: &str) -> String {
+    standard_path(&escape_path_segment(group), &escape_path_segment(data_id))
 }
 
 /// Escapes path separators in a name, and the special names `.` and `..`.
-fn escaped(name: &str) -> String {
+fn escape_path_segment(name: &str) -> String {
     match name {
         "." => "%2E".to_owned(),
         ".." => "%2E%2E".to_owned(),
@@ -27,7 +27,7 @@ fn escaped(name: &str) -> String {
 /// Windows encodes names in the code page of its locale, without recording which one. In GBK, common Chinese characters
 /// are pairs of bytes of 0xA1 or higher. In Western code pages, accented letters are single bytes between ASCII
 /// letters.
-pub(crate) fn decoded<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str>> {
+pub(crate) fn decode_entry_name<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str>> {
     if let Ok(name) = std::str::from_utf8(raw) {
         return Some(name.into());
     }
@@ -42,7 +42,7 @@ pub(crate) fn decoded<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str
 }
 
 /// Normalises a path. Some Windows tools use `\` as the separator, and some tools start paths with `./`.
-pub(crate) fn normal(path: &str) -> String {
+pub(crate) fn normalize_path(path: &str) -> String {
     let path = if path.contains('/') {
         path.to_owned()
     } else {
@@ -61,10 +61,10 @@ pub(super) fn is_os_metadata(path: &str) -> bool {
 ///
 /// This is the directory of the manifest. Without a manifest, it is the common parent directory, if all files are
 /// nested too deeply to be configs.
-pub(super) fn root<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> String {
+pub(super) fn find_root_directory<'a>(paths: impl Iterator<Item = &'a str> + Clone) -> String {
     let paths = paths.filter(|path| !is_os_metadata(path) && !path.ends_with(super::SKIPPED_CONFIGS_ENTRY));
     let folder = |path: &str| path.rfind('/').map_or(0, |end| end + 1);
-    let is_list = |path: &&str| super::ManifestFormat::of(&path[folder(path)..]).is_some();
+    let is_list = |path: &&str| super::ManifestFormat::from_file_name(&path[folder(path)..]).is_some();
     let lists = paths.clone().filter(is_list);
     if let Some(list) = lists.min_by_key(|path| path.matches('/').count()) {
         return list[..folder(list)].to_owned();

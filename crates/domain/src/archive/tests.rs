@@ -12,7 +12,7 @@ fn open(file: Bytes) -> Result<Archive, ArchiveError> {
     Archive::open(Box::new(Cursor::new(file)))
 }
 
-fn about(group: &str, data_id: &str) -> ConfigDescriptor {
+fn config_descriptor(group: &str, data_id: &str) -> ConfigDescriptor {
     ConfigDescriptor {
         group: group.to_owned(),
         data_id: data_id.to_owned(),
@@ -23,7 +23,7 @@ fn about(group: &str, data_id: &str) -> ConfigDescriptor {
     }
 }
 
-fn written(form: ManifestFormat, configs: &[(ConfigDescriptor, &str)]) -> Bytes {
+fn write_archive(form: ManifestFormat, configs: &[(ConfigDescriptor, &str)]) -> Bytes {
     let mut file = Vec::new();
     let mut writer = Writer::new(&mut file, form);
     for (about, content) in configs {
@@ -33,9 +33,9 @@ fn written(form: ManifestFormat, configs: &[(ConfigDescriptor, &str)]) -> Bytes 
     file.into()
 }
 
-fn read_back(file: Bytes) -> Vec<(ConfigDescriptor, String)> {
+fn read_archive(file: Bytes) -> Vec<(ConfigDescriptor, String)> {
     let mut archive = open(file).expect("an archive");
-    assert_eq!(archive.unrecognized(), [] as [&str; 0]);
+    assert_eq!(archive.unrecognized_entries(), [] as [&str; 0]);
     let count = archive.configs().len();
     (0..count)
         .map(|position| archive.config(position, 1 << 20).expect("a content"))
@@ -43,7 +43,7 @@ fn read_back(file: Bytes) -> Vec<(ConfigDescriptor, String)> {
 }
 
 /// An archive with exactly these entries, as another program could write it.
-fn foreign(entries: &[(&str, &str)]) -> Bytes {
+fn archive_from_entries(entries: &[(&str, &str)]) -> Bytes {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, content) in entries {
         if name.ends_with('/') {
@@ -59,7 +59,7 @@ fn foreign(entries: &[(&str, &str)]) -> Bytes {
 }
 
 /// Strings that YAML or a zip file could alter.
-const TEXTS: [&str; 26] = [
+const EDGE_CASE_STRINGS: [&str; 26] = [
     "",
     "plain",
     "true",
@@ -89,7 +89,7 @@ const TEXTS: [&str; 26] = [
 ];
 
 /// Valid names, including those with a special meaning in a path or an archive.
-const NAMES: [&str; 12] = [
+const EDGE_CASE_NAMES: [&str; 12] = [
     "G",
     "a.yaml",
     "a",
@@ -109,7 +109,7 @@ const NAMES: [&str; 12] = [
 fn configs_round_trip_with_all_attributes() {
     for seed in 0..400 {
         let mut random = StdRng::seed_from_u64(seed);
-        let mut text = || TEXTS[random.random_range(0..TEXTS.len())];
+        let mut text = || EDGE_CASE_STRINGS[random.random_range(0..EDGE_CASE_STRINGS.len())];
         let mut attributes = || Attributes {
             kind: ConfigType::from_file_name(text()),
             app_name: text().into(),
@@ -121,13 +121,13 @@ fn configs_round_trip_with_all_attributes() {
             encrypted_data_key: text().into(),
         };
         let mut configs = Vec::new();
-        for group in NAMES {
-            for data_id in NAMES {
+        for group in EDGE_CASE_NAMES {
+            for data_id in EDGE_CASE_NAMES {
                 let attributes = attributes();
                 configs.push((
                     ConfigDescriptor {
                         attributes,
-                        ..about(group, data_id)
+                        ..config_descriptor(group, data_id)
                     },
                     "content\r\n",
                 ));
@@ -135,7 +135,7 @@ fn configs_round_trip_with_all_attributes() {
         }
         let count = seed as usize % configs.len() + 1;
         let configs = &configs[configs.len() - count..];
-        let read = read_back(written(ManifestFormat::V2, configs));
+        let read = read_archive(write_archive(ManifestFormat::V2, configs));
         for ((about, content), (read, read_content)) in configs.iter().zip(&read) {
             assert_eq!((about, *content), (read, read_content.as_str()), "seed {seed}");
         }
@@ -156,16 +156,19 @@ fn v1_manifest_keeps_applications_and_lists_skipped_configs() {
         ..Attributes::default()
     };
     let configs = [
-        (with(app, about("g.h", "x.y.yml")), "1"),
-        (about("g", "plain"), "2"),
-        (with(encrypted, about("g", "cipher-aes-db")), "AAAA"),
-        (about("..", ".."), "3"),
+        (with(app, config_descriptor("g.h", "x.y.yml")), "1"),
+        (config_descriptor("g", "plain"), "2"),
+        (with(encrypted, config_descriptor("g", "cipher-aes-db")), "AAAA"),
+        (config_descriptor("..", ".."), "3"),
     ];
-    let file = written(ManifestFormat::V1, &configs);
+    let file = write_archive(ManifestFormat::V1, &configs);
     let archive = open(file.clone()).expect("an archive");
-    assert_eq!(archive.unrecognized(), [SKIPPED_CONFIGS_ENTRY]);
-    let told = content_of(file, SKIPPED_CONFIGS_ENTRY);
-    assert!(told.ends_with("\r\n\r\ng/cipher-aes-db\r\n../..\r\n"), "{told}");
+    assert_eq!(archive.unrecognized_entries(), [SKIPPED_CONFIGS_ENTRY]);
+    let reported = entry_content(file, SKIPPED_CONFIGS_ENTRY);
+    assert!(
+        reported.ends_with("\r\n\r\ng/cipher-aes-db\r\n../..\r\n"),
+        "{reported}"
+    );
     let found: Vec<_> = archive.configs().iter().map(|(_, about)| about.clone()).collect();
     assert_eq!(
         found,
@@ -176,7 +179,7 @@ fn v1_manifest_keeps_applications_and_lists_skipped_configs() {
     );
 }
 
-fn content_of(file: Bytes, name: &str) -> String {
+fn entry_content(file: Bytes, name: &str) -> String {
     let mut zip = ZipArchive::new(Cursor::new(file)).expect("a zip file");
     let mut text = String::new();
     let mut entry = zip.by_name(name).expect("an entry");
@@ -194,36 +197,39 @@ fn repacked_archives_are_read() {
             description: Some("about".into()),
             ..Attributes::default()
         },
-        ..about("G", "a.yaml")
+        ..config_descriptor("G", "a.yaml")
     };
     let packed = [
-        foreign(&[
+        archive_from_entries(&[
             ("export/", ""),
             ("export/.metadata.yml", list),
             ("export/G/a.yaml", "1"),
         ]),
-        foreign(&[("one/two/G/a.yaml", "1"), ("one/two/.metadata.yml", list)]),
-        foreign(&[("G\\a.yaml", "1"), (".metadata.yml", list)]),
-        foreign(&[("export\\G\\a.yaml", "1"), ("export\\.metadata.yml", list)]),
-        foreign(&[("./G/a.yaml", "1"), ("./.metadata.yml", list)]),
+        archive_from_entries(&[("one/two/G/a.yaml", "1"), ("one/two/.metadata.yml", list)]),
+        archive_from_entries(&[("G\\a.yaml", "1"), (".metadata.yml", list)]),
+        archive_from_entries(&[("export\\G\\a.yaml", "1"), ("export\\.metadata.yml", list)]),
+        archive_from_entries(&[("./G/a.yaml", "1"), ("./.metadata.yml", list)]),
     ];
     for (number, file) in packed.into_iter().enumerate() {
         assert_eq!(
-            read_back(file),
+            read_archive(file),
             [(wanted.clone(), "1".to_owned())],
             "archive {number}"
         );
     }
     let without_list = [
-        foreign(&[("G/a.yaml", "1")]),
-        foreign(&[("export/G/a.yaml", "1")]),
-        foreign(&[("one\\two\\G\\a.yaml", "1")]),
+        archive_from_entries(&[("G/a.yaml", "1")]),
+        archive_from_entries(&[("export/G/a.yaml", "1")]),
+        archive_from_entries(&[("one\\two\\G\\a.yaml", "1")]),
     ];
     for file in without_list {
-        assert_eq!(read_back(file), [(about("G", "a.yaml"), "1".to_owned())]);
+        assert_eq!(
+            read_archive(file),
+            [(config_descriptor("G", "a.yaml"), "1".to_owned())]
+        );
     }
     // Files that macOS and Windows add.
-    let file = foreign(&[
+    let file = archive_from_entries(&[
         ("export/G/a.yaml", "1"),
         ("__MACOSX/export/._G", "x"),
         ("export/.DS_Store", "x"),
@@ -231,16 +237,16 @@ fn repacked_archives_are_read() {
     ]);
     let archive = open(file).expect("an archive");
     assert_eq!(archive.configs().len(), 1);
-    assert_eq!(archive.unrecognized().len(), 3);
+    assert_eq!(archive.unrecognized_entries().len(), 3);
 }
 
 #[test]
 fn archive_without_configs_is_rejected() {
     let list = "metadata:\n- dataId: a\n  group: G\n";
     let loose = [
-        foreign(&[("a.yaml", "1"), ("b.yaml", "2")]),
-        foreign(&[(".metadata.yml", list), ("a", "1")]),
-        foreign(&[("export/.metadata.yml", list), ("G/a", "1")]),
+        archive_from_entries(&[("a.yaml", "1"), ("b.yaml", "2")]),
+        archive_from_entries(&[(".metadata.yml", list), ("a", "1")]),
+        archive_from_entries(&[("export/.metadata.yml", list), ("G/a", "1")]),
     ];
     for file in loose {
         let refused = open(file);
@@ -254,30 +260,38 @@ fn archive_without_configs_is_rejected() {
 #[test]
 fn archives_of_other_servers_are_read() {
     // Archives of r-nacos have entries for directories, and no manifest.
-    let read = read_back(foreign(&[("g/", ""), ("g/a.json", "{}"), ("g/b", "")]));
+    let read = read_archive(archive_from_entries(&[
+        ("g/", ""),
+        ("g/a.json", "{}"),
+        ("g/b", ""),
+    ]));
     assert_eq!(
         read,
         [
-            (about("g", "a.json"), "{}".to_owned()),
-            (about("g", "b"), String::new())
+            (config_descriptor("g", "a.json"), "{}".to_owned()),
+            (config_descriptor("g", "b"), String::new())
         ]
     );
-    let empty = open(foreign(&[(".ignore", "empty config")]));
+    let empty = open(archive_from_entries(&[(".ignore", "empty config")]));
     assert_eq!(empty.unwrap_err(), ArchiveError::Empty { unrecognized: vec![] });
     // Archives of the Java server may have folded or binary descriptions, and configs without a type.
     let list = "metadata:\n- appName: ''\n  dataId: a\n  desc: one two\n    three\n  group: g\n- dataId: b\n  desc: !!binary |-\n    YQE=\n  group: g\n  type: text\n";
-    let read = read_back(foreign(&[("g/a", "1"), ("g/b", "2"), (".metadata.yml", list)]));
-    let told: Vec<_> = read
+    let read = read_archive(archive_from_entries(&[
+        ("g/a", "1"),
+        ("g/b", "2"),
+        (".metadata.yml", list),
+    ]));
+    let reported: Vec<_> = read
         .iter()
         .map(|(about, _)| about.attributes.description.as_deref())
         .collect();
-    assert_eq!(told, [Some("one two three"), Some("a\u{1}")]);
+    assert_eq!(reported, [Some("one two three"), Some("a\u{1}")]);
 }
 
 #[test]
 fn unrecognized_entries_are_reported() {
     let list = "metadata:\n- {dataId: a, group: g}\n- {dataId: gone, group: g}\n";
-    let file = foreign(&[
+    let file = archive_from_entries(&[
         ("g/a", "1"),
         ("g/more", "2"),
         ("noslash", "3"),
@@ -286,7 +300,10 @@ fn unrecognized_entries_are_reported() {
     ]);
     let archive = open(file).expect("an archive");
     assert_eq!(archive.configs().len(), 1);
-    assert_eq!(archive.unrecognized(), ["g/more", "noslash", "a/b/c", "g/gone"]);
+    assert_eq!(
+        archive.unrecognized_entries(),
+        ["g/more", "noslash", "a/b/c", "g/gone"]
+    );
     for wrong in [
         "metadata:\n- dataId: a\n",
         "metadata:\n- {dataId: [], group: g}\n",
@@ -296,7 +313,7 @@ fn unrecognized_entries_are_reported() {
         "",
         "metadata:\n- {dataId: a, group: g}\n- {dataId: a, group: g, desc: x}\n",
     ] {
-        let opened = open(foreign(&[("g/a", "1"), (".metadata.yml", wrong)]));
+        let opened = open(archive_from_entries(&[("g/a", "1"), (".metadata.yml", wrong)]));
         assert!(
             matches!(opened, Err(ArchiveError::Manifest(_))),
             "{wrong}: {opened:?}"
@@ -306,7 +323,7 @@ fn unrecognized_entries_are_reported() {
 
 #[test]
 fn empty_export_differs_from_lost_manifest() {
-    let told = |entries: &[(&str, &str)]| open(foreign(entries)).unwrap_err().to_string();
+    let told = |entries: &[(&str, &str)]| open(archive_from_entries(entries)).unwrap_err().to_string();
     let list = (".metadata.yml", "metadata: []\n");
     assert_eq!(told(&[list]), ".metadata.yml: it lists no configs");
     let lost = told(&[("g/a", "1"), (".metadata.yml", "")]);
@@ -319,10 +336,13 @@ fn corruption_and_zip_bombs_are_reported() {
         let opened = open(Bytes::from_static(file));
         assert!(matches!(opened, Err(ArchiveError::NoZip(_))), "{opened:?}");
     }
-    let file = written(ManifestFormat::V2, &[(about("g", "a"), &"x".repeat(10_000))]);
+    let file = write_archive(
+        ManifestFormat::V2,
+        &[(config_descriptor("g", "a"), &"x".repeat(10_000))],
+    );
     let mut archive = open(file.clone()).expect("an archive");
-    let told = archive.config(0, 9_999).unwrap_err();
-    assert!(told.contains("exceeds 9999 bytes"), "{told}");
+    let reported = archive.config(0, 9_999).unwrap_err();
+    assert!(reported.contains("exceeds 9999 bytes"), "{reported}");
     // Property: after changing any single byte, reading gives the same contents or an error.
     for place in 0..file.len() {
         let mut damaged = file.to_vec();
@@ -387,7 +407,7 @@ fn type_parsing_is_lenient() {
         .collect();
     let mut entries: Vec<_> = names.iter().map(|name| (name.as_str(), "{}")).collect();
     entries.push((".metadata.yml", &list));
-    let read = read_back(foreign(&entries));
+    let read = read_archive(archive_from_entries(&entries));
     let read: Vec<_> = read
         .iter()
         .map(|(about, _)| about.attributes.kind.as_str())
@@ -399,7 +419,7 @@ fn type_parsing_is_lenient() {
 fn description_keeps_yaml_1_1_line_breaks_and_bom() {
     let description = |written: &str| {
         let list = format!("metadata:\n- dataId: a\n  desc: {written}  group: g\n  type: text\n");
-        let mut configs = read_back(foreign(&[("g/a", "1"), (".metadata.yml", &list)]));
+        let mut configs = read_archive(archive_from_entries(&[("g/a", "1"), (".metadata.yml", &list)]));
         configs.remove(0).0.attributes.description.expect("a description")
     };
     // Line breaks in the form that Nacos writes.

@@ -2,7 +2,7 @@
 //! differently, and restores them in the parsed values.
 
 /// Characters that end a line only in YAML 1.1.
-const BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
+const YAML_1_1_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 /// The byte order mark. Only YAML 1.1 allows it in a value without quotes.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
@@ -17,11 +17,11 @@ pub(super) struct ReplacedCharacters {
 
 /// Converts the text to YAML 1.2; `None` if it contains none of these characters.
 pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
-    if !text.contains(BREAKS) && !text.contains(BYTE_ORDER_MARK) {
+    if !text.contains(YAML_1_1_LINE_BREAKS) && !text.contains(BYTE_ORDER_MARK) {
         return None;
     }
     let text = text.replace("\r\n", "\n");
-    let is_break = |character: &char| *character == '\n' || BREAKS.contains(character);
+    let is_break = |character: &char| *character == '\n' || YAML_1_1_LINE_BREAKS.contains(character);
     let original = ReplacedCharacters {
         breaks: text.chars().filter(is_break).collect(),
         // Unicode reserves these noncharacters for internal use by programs.
@@ -29,7 +29,7 @@ pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
     };
     let modern = |character| match character {
         BYTE_ORDER_MARK => original.stand_in.unwrap_or(BYTE_ORDER_MARK),
-        _ if BREAKS.contains(&character) => '\n',
+        _ if YAML_1_1_LINE_BREAKS.contains(&character) => '\n',
         _ => character,
     };
     Some((text.chars().map(modern).collect(), original))
@@ -38,7 +38,7 @@ pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
 impl ReplacedCharacters {
     /// Restores the original characters in a value. `block_after` is the line, starting at 1, after which the value
     /// begins as a literal block.
-    pub(super) fn value(&self, value: &str, block_after: Option<usize>) -> String {
+    pub(super) fn restore_value(&self, value: &str, block_after: Option<usize>) -> String {
         let breaks = block_after.and_then(|line| self.breaks.get(line..));
         let mut breaks = breaks.unwrap_or_default().iter().copied();
         let restored = |character| match character {

@@ -4,7 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::change::{self, ChangeIds, PublishRejection, VersionsAfter, VersionsBefore};
-use super::{Authorship, Edit, Entry, GrayError, GrayVersions, Publish, Removal, VersionSelector};
+use super::{
+    Authorship, ConfigChangeResult, Entry, GrayError, GrayVersions, Publish, Removal, VersionSelector,
+};
 use crate::model::{ConfigKey, Md5};
 
 /// One change of a batch.
@@ -13,7 +15,7 @@ pub struct Step {
     /// The change.
     pub change: StepChange,
     /// Precondition of the change.
-    pub expected: Expected,
+    pub expected: StepPrecondition,
 }
 
 /// The operation that a step performs on a config version.
@@ -25,10 +27,10 @@ pub enum StepChange {
     Remove(Removal),
 }
 
-/// Precondition on the version that a step changes. This is stricter than [`Expectation`](super::Expectation), which
+/// Precondition on the version that a step changes. This is stricter than [`PublishPrecondition`](super::PublishPrecondition), which
 /// accepts a missing version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Expected {
+pub enum StepPrecondition {
     /// No precondition.
     #[default]
     Anything,
@@ -60,11 +62,11 @@ pub struct StoredConfigVersions {
 
 /// A validated step with its result.
 #[derive(Debug)]
-pub struct DecidedStep<'a> {
+pub struct ValidatedStep<'a> {
     /// The versions before the step.
     pub before: StoredConfigVersions,
     /// Result of the step.
-    pub edit: Edit,
+    pub edit: ConfigChangeResult,
     /// Author, time, address and reason.
     pub authorship: &'a Authorship,
 }
@@ -76,7 +78,7 @@ impl Step {
     }
 
     /// Publishes a version.
-    pub fn publish(publish: Publish, expected: Expected) -> Step {
+    pub fn publish(publish: Publish, expected: StepPrecondition) -> Step {
         Step {
             change: StepChange::Publish(Box::new(publish)),
             expected,
@@ -84,7 +86,7 @@ impl Step {
     }
 
     /// Removes a version.
-    pub fn remove(removal: Removal, expected: Expected) -> Step {
+    pub fn remove(removal: Removal, expected: StepPrecondition) -> Step {
         Step {
             change: StepChange::Remove(removal),
             expected,
@@ -115,7 +117,7 @@ impl Step {
     }
 
     /// Name of the gray version that the step changes; `None` for the stable version.
-    pub fn variant(&self) -> Option<&str> {
+    pub fn gray_name(&self) -> Option<&str> {
         match &self.change {
             StepChange::Publish(publish) => match &publish.variant {
                 VersionSelector::Formal => None,
@@ -127,27 +129,27 @@ impl Step {
 
     /// MD5 of the version that the step changes.
     fn current_md5(&self, StoredConfigVersions { formal, grays }: &StoredConfigVersions) -> Option<Md5> {
-        match self.variant() {
+        match self.gray_name() {
             None => formal.as_ref().map(|entry| entry.md5),
             Some(name) => grays.by_name(name).map(|gray| gray.md5),
         }
     }
 
-    fn is_expected(&self, stored: &StoredConfigVersions) -> bool {
+    fn meets_precondition(&self, stored: &StoredConfigVersions) -> bool {
         let found = self.current_md5(stored);
         match self.expected {
-            Expected::Anything => true,
-            Expected::Nothing => found.is_none(),
-            Expected::Content(md5) => found == Some(md5),
+            StepPrecondition::Anything => true,
+            StepPrecondition::Nothing => found.is_none(),
+            StepPrecondition::Content(md5) => found == Some(md5),
         }
     }
 
     /// The result of this step; `None` if there is nothing to remove.
-    fn edit(
+    fn compute_edit(
         &self,
         StoredConfigVersions { formal, grays }: &StoredConfigVersions,
         numbers: ChangeIds,
-    ) -> Result<Option<Edit>, BatchStepError> {
+    ) -> Result<Option<ConfigChangeResult>, BatchStepError> {
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays,
@@ -169,20 +171,20 @@ impl Step {
 ///
 /// # Errors
 /// The position of the rejected step, and the reason. No change may be applied in that case.
-pub fn decide(
+pub fn evaluate_batch(
     steps: &[Step],
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
     numbers: impl Fn(usize) -> ChangeIds,
-) -> Result<Vec<DecidedStep<'_>>, (usize, BatchStepError)> {
+) -> Result<Vec<ValidatedStep<'_>>, (usize, BatchStepError)> {
     let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
     for (position, step) in steps.iter().enumerate() {
         let now = seen.entry(step.key()).or_insert_with(|| stored(step.key()));
-        if !step.is_expected(now) {
+        if !step.meets_precondition(now) {
             return Err((position, BatchStepError::Unexpected));
         }
         let edit = step
-            .edit(now, numbers(position))
+            .compute_edit(now, numbers(position))
             .map_err(|refusal| (position, refusal))?;
         let Some(edit) = edit else { continue };
         let before = now.clone();
@@ -191,7 +193,7 @@ pub fn decide(
             VersionsAfter::NoFormal => now.formal = None,
             VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => now.grays = all.clone(),
         }
-        decided.push(DecidedStep {
+        decided.push(ValidatedStep {
             before,
             edit,
             authorship: step.authorship(),

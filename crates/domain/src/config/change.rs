@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
 use super::{
-    ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, History, HistoryId,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, HistoryId,
     HistoryPosition, Operation,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
@@ -33,7 +33,7 @@ impl VersionSelector {
     /// The beta version, for clients with one of these comma-separated addresses.
     pub fn beta(ips: &str) -> VersionSelector {
         VersionSelector::Gray {
-            name: super::gray::BETA.into(),
+            name: super::gray::BETA_GRAY_NAME.into(),
             rule: GrayRule::beta(ips),
         }
     }
@@ -73,7 +73,7 @@ pub struct Authorship {
 
 /// Condition for a publish.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Expectation {
+pub enum PublishPrecondition {
     /// No condition: any existing version is replaced.
     #[default]
     None,
@@ -110,7 +110,7 @@ pub struct Publish {
     /// Data key of an encrypted config. The server stores the key without interpreting it.
     pub encrypted_data_key: String,
     /// Condition for the publish (compare and set).
-    pub expectation: Expectation,
+    pub expectation: PublishPrecondition,
     /// The version to publish.
     pub variant: VersionSelector,
     /// History imported from another registry, oldest first. It becomes the start of the config's history if that is
@@ -139,8 +139,8 @@ pub struct ImportedChange {
 
 impl ImportedChange {
     /// Converts the change into a local history row.
-    pub fn row(&self, key: &ConfigKey, numbers: ChangeIds) -> History {
-        History {
+    pub fn to_history_row(&self, key: &ConfigKey, numbers: ChangeIds) -> ConfigHistoryRow {
+        ConfigHistoryRow {
             id: numbers.history,
             key: key.clone(),
             config_id: numbers.config,
@@ -148,7 +148,7 @@ impl ImportedChange {
             variant: VersionSelector::Formal,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
-            attributes: self.attributes.clone().shared(),
+            attributes: self.attributes.clone().into_shared(),
             is_whole: true,
             at_ms: self.at_ms,
             user: self.user.clone(),
@@ -176,7 +176,7 @@ impl Publish {
             effect: None,
             schema: None,
             encrypted_data_key: String::new(),
-            expectation: Expectation::None,
+            expectation: PublishPrecondition::None,
             variant: VersionSelector::Formal,
             earlier: Vec::new(),
             authorship,
@@ -258,11 +258,11 @@ pub struct VersionsBefore<'a> {
 
 /// Result of a change. Every change adds exactly one history row.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Edit {
+pub struct ConfigChangeResult {
     /// The versions to be stored.
     pub after: VersionsAfter,
     /// The history row of the change.
-    pub history: History,
+    pub history: ConfigHistoryRow,
     /// Whether the change is visible to clients, because the content or a rule differs.
     pub noticeable: bool,
 }
@@ -299,9 +299,9 @@ pub fn publish(
     before: VersionsBefore<'_>,
     publish: &Publish,
     numbers: ChangeIds,
-) -> Result<Edit, PublishRejection> {
+) -> Result<ConfigChangeResult, PublishRejection> {
     let mut edit = match &publish.variant {
-        VersionSelector::Formal => publish_formal(before, publish, numbers),
+        VersionSelector::Formal => publish_stable(before, publish, numbers),
         VersionSelector::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
     edit.history.is_whole = before.keeps_all;
@@ -309,32 +309,39 @@ pub fn publish(
 }
 
 /// Computes the result of a removal; `None` if there is nothing to remove.
-pub fn remove(before: VersionsBefore<'_>, removal: &Removal, numbers: ChangeIds) -> Option<Edit> {
+pub fn remove(
+    before: VersionsBefore<'_>,
+    removal: &Removal,
+    numbers: ChangeIds,
+) -> Option<ConfigChangeResult> {
     let (mut history, after) = match &removal.variant {
         None => {
-            let history = history_of_formal(before.formal?, Operation::Delete, &removal.authorship, numbers);
+            let history = stable_history_row(before.formal?, Operation::Delete, &removal.authorship, numbers);
             (history, VersionsAfter::NoFormal)
         }
         Some(name) => {
             let gray = before.grays.by_name(name)?;
-            let history = history_of_gray(gray, Operation::Delete, &removal.authorship, numbers);
-            let after = VersionsAfter::NoGray(name.as_str().into(), before.grays.with(name, None));
+            let history = gray_history_row(gray, Operation::Delete, &removal.authorship, numbers);
+            let after = VersionsAfter::NoGray(
+                name.as_str().into(),
+                before.grays.with_version_replaced(name, None),
+            );
             (history, after)
         }
     };
     history.is_whole = before.keeps_all;
-    Some(Edit {
+    Some(ConfigChangeResult {
         after,
         history,
         noticeable: true,
     })
 }
 
-fn publish_formal(
+fn publish_stable(
     before: VersionsBefore<'_>,
     publish: &Publish,
     numbers: ChangeIds,
-) -> Result<Edit, PublishRejection> {
+) -> Result<ConfigChangeResult, PublishRejection> {
     let old = before.formal;
     check_expectation(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
@@ -344,15 +351,17 @@ fn publish_formal(
         content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
-        attributes: publish.attributes(old.map(|entry| &*entry.attributes)).shared(),
+        attributes: publish
+            .attributes(old.map(|entry| &*entry.attributes))
+            .into_shared(),
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
         history: HistoryPosition::default(),
     };
     let history = match old {
-        Some(old) => history_of_formal(old, Operation::Update, &publish.authorship, numbers),
-        None => history_of_formal(&entry, Operation::Insert, &publish.authorship, numbers),
+        Some(old) => stable_history_row(old, Operation::Update, &publish.authorship, numbers),
+        None => stable_history_row(&entry, Operation::Insert, &publish.authorship, numbers),
     };
     let noticeable = old.is_none_or(|old| old.md5 != entry.md5);
     let detail = EntryWithAuthor {
@@ -360,7 +369,7 @@ fn publish_formal(
         user: publish.authorship.user.clone(),
         ip: publish.authorship.ip.clone(),
     };
-    Ok(Edit {
+    Ok(ConfigChangeResult {
         after: VersionsAfter::Formal(Box::new(detail)),
         history,
         noticeable,
@@ -373,7 +382,7 @@ fn publish_gray(
     name: &str,
     rule: &GrayRule,
     numbers: ChangeIds,
-) -> Result<Edit, PublishRejection> {
+) -> Result<ConfigChangeResult, PublishRejection> {
     rule.check()?;
     if name.is_empty() || name.len() > NAME_MAX || name.contains(ConfigKey::SEPARATOR) {
         return Err(GrayError::RuleFormat.into());
@@ -401,7 +410,7 @@ fn publish_gray(
         content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
-        attributes: attributes.shared(),
+        attributes: attributes.into_shared(),
         created_ms: old.map_or(now_ms, |gray| gray.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
@@ -409,12 +418,12 @@ fn publish_gray(
         ip: publish.authorship.ip.as_str().into(),
     });
     let history = match old {
-        Some(old) => history_of_gray(old, Operation::Update, &publish.authorship, numbers),
-        None => history_of_gray(&gray, Operation::Insert, &publish.authorship, numbers),
+        Some(old) => gray_history_row(old, Operation::Update, &publish.authorship, numbers),
+        None => gray_history_row(&gray, Operation::Insert, &publish.authorship, numbers),
     };
     let noticeable = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
-    let all = before.grays.with(name, Some(gray.clone()));
-    Ok(Edit {
+    let all = before.grays.with_version_replaced(name, Some(gray.clone()));
+    Ok(ConfigChangeResult {
         after: VersionsAfter::Gray(gray, all),
         history,
         noticeable,
@@ -423,20 +432,20 @@ fn publish_gray(
 
 fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
     match (publish.expectation, stored) {
-        (Expectation::Md5(expected), Some(stored)) if expected != stored => {
+        (PublishPrecondition::Md5(expected), Some(stored)) if expected != stored => {
             Err(PublishRejection::CasMismatch)
         }
         _ => Ok(()),
     }
 }
 
-fn history_of_formal(
+fn stable_history_row(
     entry: &Entry,
     operation: Operation,
     authorship: &Authorship,
     numbers: ChangeIds,
-) -> History {
-    History {
+) -> ConfigHistoryRow {
+    ConfigHistoryRow {
         id: numbers.history,
         key: entry.key.clone(),
         config_id: entry.id,
@@ -454,13 +463,13 @@ fn history_of_formal(
     }
 }
 
-fn history_of_gray(
+fn gray_history_row(
     gray: &Gray,
     operation: Operation,
     authorship: &Authorship,
     numbers: ChangeIds,
-) -> History {
-    History {
+) -> ConfigHistoryRow {
+    ConfigHistoryRow {
         id: numbers.history,
         key: gray.key.clone(),
         config_id: gray.id,

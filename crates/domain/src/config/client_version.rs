@@ -23,7 +23,7 @@ impl ClientConfigVersion {
     }
 
     /// The MD5 as a string; empty if the client has no content or sent an invalid MD5.
-    pub fn md5_text(self) -> String {
+    pub fn md5_string(self) -> String {
         match self {
             ClientConfigVersion::Md5(md5) => md5.to_string(),
             ClientConfigVersion::Nothing | ClientConfigVersion::Other => String::new(),
@@ -31,7 +31,7 @@ impl ClientConfigVersion {
     }
 
     /// Returns whether the client has the current version; `current` is `None` if the config does not exist.
-    pub fn is(self, current: Option<Md5>) -> bool {
+    pub fn is_up_to_date(self, current: Option<Md5>) -> bool {
         match self {
             ClientConfigVersion::Nothing => current.is_none(),
             ClientConfigVersion::Md5(md5) => current == Some(md5),
@@ -48,12 +48,12 @@ mod tests {
     fn client_version_is_compared_with_current_version() {
         let md5 = Md5::of(b"1");
         let seen = ClientConfigVersion::parse(&md5.to_string().to_uppercase());
-        assert!(seen.is(Some(md5)));
-        assert!(!seen.is(Some(Md5::of(b"2"))));
-        assert!(!seen.is(None));
-        assert!(ClientConfigVersion::parse("").is(None));
-        assert!(!ClientConfigVersion::parse(" ").is(Some(md5)));
-        assert!(!ClientConfigVersion::parse("nonsense").is(None));
-        assert!(!ClientConfigVersion::parse("nonsense").is(Some(md5)));
+        assert!(seen.is_up_to_date(Some(md5)));
+        assert!(!seen.is_up_to_date(Some(Md5::of(b"2"))));
+        assert!(!seen.is_up_to_date(None));
+        assert!(ClientConfigVersion::parse("").is_up_to_date(None));
+        assert!(!ClientConfigVersion::parse(" ").is_up_to_date(Some(md5)));
+        assert!(!ClientConfigVersion::parse("nonsense").is_up_to_date(None));
+        assert!(!ClientConfigVersion::parse("nonsense").is_up_to_date(Some(md5)));
     }
 }

@@ -16,7 +16,7 @@ use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 /// Maximum number of gray versions of a config.
 pub const GRAY_VERSIONS_MAX: usize = 10;
 /// Name of the beta version.
-pub const BETA: &str = "beta";
+pub const BETA_GRAY_NAME: &str = "beta";
 /// Name prefix of tag-based gray versions.
 pub const TAG_PREFIX: &str = "tag_";
 /// Version of the rules, except those of [`RuleKind::LabelTerms`].
@@ -297,7 +297,7 @@ impl GrayVersions {
     }
 
     /// Returns a copy in which the named gray version is replaced by `gray`, or removed if that is `None`.
-    pub(super) fn with(&self, name: &str, gray: Option<Arc<Gray>>) -> GrayVersions {
+    pub(super) fn with_version_replaced(&self, name: &str, gray: Option<Arc<Gray>>) -> GrayVersions {
         let others = self.0.iter().filter(|other| &*other.name != name).cloned();
         GrayVersions::new(others.chain(gray).collect())
     }
@@ -364,7 +364,7 @@ mod tests {
         assert!(!rule("env=blue,zone=b").matches(&client) && !rule("region=x").matches(&client));
         let terms = |expression: &str| GrayRule {
             kind: RuleKind::from_name("tagv2"),
-            version: label_terms::version_of(expression).into(),
+            version: label_terms::required_format_version(expression).into(),
             ..rule(expression)
         };
         assert!(terms("zone=b||env=green,blue&&zone=a").matches(&client));

@@ -60,7 +60,7 @@ impl Operation {
 
 /// A row of a config's history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct History {
+pub struct ConfigHistoryRow {
     /// ID of the row.
     pub id: HistoryId,
     /// The config.

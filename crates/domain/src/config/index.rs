@@ -21,7 +21,7 @@ const CHUNK_LEN_MAX: usize = 512;
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// The chunks, in order. No chunk is empty.
-    pieces: Vec<Vec<Name>>,
+    pieces: Vec<Vec<IndexedConfigName>>,
     len: usize,
     /// Number of configs in each group.
     groups: HashMap<Box<str>, usize>,
@@ -29,15 +29,15 @@ pub(super) struct Index {
 
 /// A config in the index.
 #[derive(Clone, Debug)]
-pub(super) struct Name {
+pub(super) struct IndexedConfigName {
     pub(super) id: ConfigId,
     pub(super) key: ConfigKey,
-    hashes: Hashes,
+    hashes: NameHashes,
 }
 
 /// Hashes of the group and the Data ID. A search for one name among a million reads only these.
 #[derive(Clone, Copy, Debug)]
-struct Hashes {
+struct NameHashes {
     group: u32,
     data_id: u32,
 }
@@ -70,11 +70,11 @@ impl<'a> NameMatcher<'a> {
     }
 
     /// Returns whether group and Data ID match the conditions, and the config is visible.
-    pub(super) fn matches(&self, name: &Name) -> bool {
+    pub(super) fn matches(&self, name: &IndexedConfigName) -> bool {
         self.data_id.is_none_or(|wanted| wanted == name.hashes.data_id)
             && self.group.is_none_or(|wanted| wanted == name.hashes.group)
             && self.query.matches_name(&name.key)
-            && self.visible.shows(&Resource::config(&name.key))
+            && self.visible.is_visible(&Resource::config(&name.key))
     }
 }
 
@@ -88,12 +88,12 @@ impl Index {
     }
 
     /// Number of configs in each group.
-    pub(super) fn groups(&self) -> &HashMap<Box<str>, usize> {
+    pub(super) fn group_counts(&self) -> &HashMap<Box<str>, usize> {
         &self.groups
     }
 
     pub(super) fn get(&self, id: ConfigId) -> Option<&ConfigKey> {
-        let found = self.from(id).first()?;
+        let found = self.chunk_suffix(id).first()?;
         (found.id == id).then_some(&found.key)
     }
 
@@ -103,11 +103,11 @@ impl Index {
             Some(count) => *count += 1,
             None => drop(self.groups.insert(key.group().into(), 1)),
         }
-        let hashes = Hashes {
+        let hashes = NameHashes {
             group: hash(hasher, key.group()),
             data_id: hash(hasher, key.data_id()),
         };
-        let (mut number, mut place) = self.place(id);
+        let (mut number, mut place) = self.locate_id(id);
         if self
             .pieces
             .get(number)
@@ -115,13 +115,13 @@ impl Index {
         {
             (number, place) = self.reserve_slot(number, place);
         }
-        self.pieces[number].insert(place, Name { id, key, hashes });
+        self.pieces[number].insert(place, IndexedConfigName { id, key, hashes });
         self.len += 1;
     }
 
     /// Removes the config with this ID, if there is one.
     pub(super) fn remove(&mut self, id: ConfigId) {
-        let (number, place) = self.place(id);
+        let (number, place) = self.locate_id(id);
         let Some(piece) = self.pieces.get_mut(number) else {
             return;
         };
@@ -140,7 +140,7 @@ impl Index {
     }
 
     /// The config at this zero-based position.
-    pub(super) fn at(&self, position: usize) -> Option<&Name> {
+    pub(super) fn get_by_position(&self, position: usize) -> Option<&IndexedConfigName> {
         let mut rest = position;
         for piece in &self.pieces {
             if rest < piece.len() {
@@ -152,8 +152,8 @@ impl Index {
     }
 
     /// The configs from this ID to the end of their chunk. Empty after the last config.
-    pub(super) fn from(&self, id: ConfigId) -> &[Name] {
-        let (number, place) = self.place(id);
+    pub(super) fn chunk_suffix(&self, id: ConfigId) -> &[IndexedConfigName] {
+        let (number, place) = self.locate_id(id);
         match self.pieces.get(number) {
             Some(piece) if place < piece.len() => &piece[place..],
             // The ID is past the end of its chunk, so the result starts at the next chunk.
@@ -162,7 +162,7 @@ impl Index {
     }
 
     /// The chunk to which an ID belongs, and the position in it of the first ID that is not lower.
-    fn place(&self, id: ConfigId) -> (usize, usize) {
+    fn locate_id(&self, id: ConfigId) -> (usize, usize) {
         let behind = self.pieces.partition_point(|piece| piece[0].id <= id);
         let number = behind.saturating_sub(1);
         let piece = self.pieces.get(number);
@@ -227,7 +227,7 @@ mod tests {
 
     fn ids(index: &Index) -> Vec<u64> {
         (0..)
-            .map_while(|position| index.at(position))
+            .map_while(|position| index.get_by_position(position))
             .map(|name| name.id.0)
             .collect()
     }
@@ -260,7 +260,7 @@ mod tests {
                 if step % 997 == 0 {
                     assert_eq!(ids(&index), model.keys().copied().collect::<Vec<_>>());
                     let from = next(6_100);
-                    let after = index.from(ConfigId(from)).first().map(|name| name.id.0);
+                    let after = index.chunk_suffix(ConfigId(from)).first().map(|name| name.id.0);
                     assert_eq!(
                         after,
                         model.range(from..).next().map(|(id, _)| *id),
@@ -268,10 +268,10 @@ mod tests {
                     );
                     assert_eq!(index.get(ConfigId(from)), model.get(&from));
                     let of_group = |group: &str| model.values().filter(|key| key.group() == group).count();
-                    for (group, count) in index.groups() {
+                    for (group, count) in index.group_counts() {
                         assert_eq!(*count, of_group(group));
                     }
-                    assert_eq!(index.groups().values().sum::<usize>(), model.len());
+                    assert_eq!(index.group_counts().values().sum::<usize>(), model.len());
                 }
             }
             model.keys().for_each(|id| index.remove(ConfigId(*id)));

@@ -8,15 +8,15 @@ use std::collections::BTreeSet;
 use super::GrayError;
 
 /// Version of the format with a single term.
-pub const ONE_TERM: &str = "1.0.0";
+pub const SINGLE_TERM_VERSION: &str = "1.0.0";
 /// Version of the format with `&&` and `||`.
-pub const MANY_TERMS: &str = "1.1.0";
+pub const MULTI_TERM_VERSION: &str = "1.1.0";
 
 /// The format version that an expression requires.
-pub fn version_of(expression: &str) -> &'static str {
+pub fn required_format_version(expression: &str) -> &'static str {
     match expression.contains("&&") || expression.contains("||") {
-        true => MANY_TERMS,
-        false => ONE_TERM,
+        true => MULTI_TERM_VERSION,
+        false => SINGLE_TERM_VERSION,
     }
 }
 
@@ -26,8 +26,8 @@ pub fn version_of(expression: &str) -> &'static str {
 /// The version is unknown, or the expression is malformed.
 pub fn check(version: &str, expression: &str) -> Result<(), GrayError> {
     let is_right = match version {
-        ONE_TERM => term(expression).is_some(),
-        MANY_TERMS => expression.split("||").all(is_valid_conjunction),
+        SINGLE_TERM_VERSION => parse_term(expression).is_some(),
+        MULTI_TERM_VERSION => expression.split("||").all(is_valid_conjunction),
         _ => return Err(GrayError::RuleVersion),
     };
     if is_right {
@@ -42,26 +42,26 @@ fn is_valid_conjunction(group: &str) -> bool {
     let mut seen = BTreeSet::new();
     group
         .split("&&")
-        .all(|text| term(text).is_some_and(|(name, _)| seen.insert(name)))
+        .all(|text| parse_term(text).is_some_and(|(name, _)| seen.insert(name)))
 }
 
 /// Returns whether an expression is true. A missing label makes its term false. `label` returns the value of a label.
 pub fn evaluate<'a>(version: &str, expression: &str, label: impl Fn(&str) -> Option<&'a str>) -> bool {
     let holds = |text: &str| {
-        term(text).is_some_and(|(name, values)| {
+        parse_term(text).is_some_and(|(name, values)| {
             let value = label(name);
             value.is_some_and(|value| values.split(',').any(|wanted| wanted.trim() == value))
         })
     };
     match version {
-        ONE_TERM => holds(expression),
-        MANY_TERMS => expression.split("||").any(|group| group.split("&&").all(holds)),
+        SINGLE_TERM_VERSION => holds(expression),
+        MULTI_TERM_VERSION => expression.split("||").any(|group| group.split("&&").all(holds)),
         _ => false,
     }
 }
 
 /// Name and values of a term; `None` if it is malformed.
-fn term(text: &str) -> Option<(&str, &str)> {
+fn parse_term(text: &str) -> Option<(&str, &str)> {
     let (name, values) = text.split_once('=')?;
     let is_word = |text: &str| {
         let text = text.trim();
@@ -77,25 +77,25 @@ fn term(text: &str) -> Option<(&str, &str)> {
 mod tests {
     use super::*;
 
-    fn evaluate_for(expression: &str, labels: &[(&str, &'static str)]) -> bool {
+    fn evaluate_with_labels(expression: &str, labels: &[(&str, &'static str)]) -> bool {
         let label = |name: &str| {
             let found = labels.iter().find(|(own, _)| *own == name);
             found.map(|(_, value)| *value)
         };
-        evaluate(version_of(expression), expression, label)
+        evaluate(required_format_version(expression), expression, label)
     }
 
     #[test]
     fn and_binds_tighter_than_or() {
         let expression = "region=hz && env=prod,pre || tenant = vip";
-        assert_eq!(check(MANY_TERMS, expression), Ok(()));
+        assert_eq!(check(MULTI_TERM_VERSION, expression), Ok(()));
         for labels in [
             &[("region", "hz"), ("env", "prod")][..],
             &[("region", "hz"), ("env", "pre")],
             &[("tenant", "vip")],
             &[("region", "sh"), ("tenant", "vip")],
         ] {
-            assert!(evaluate_for(expression, labels), "{labels:?}");
+            assert!(evaluate_with_labels(expression, labels), "{labels:?}");
         }
         for labels in [
             &[][..],
@@ -104,15 +104,18 @@ mod tests {
             &[("region", "hz"), ("env", "test")],
             &[("region", "hz,sh"), ("env", "prod")],
         ] {
-            assert!(!evaluate_for(expression, labels), "{labels:?}");
+            assert!(!evaluate_with_labels(expression, labels), "{labels:?}");
         }
     }
 
     #[test]
     fn syntax_depends_on_format_version() {
-        assert_eq!(check(ONE_TERM, "region=hz, sh"), Ok(()));
-        assert_eq!(check(MANY_TERMS, "region=hz"), Ok(()));
-        assert_eq!(check(ONE_TERM, "region=hz&&env=prod"), Err(GrayError::RuleFormat));
+        assert_eq!(check(SINGLE_TERM_VERSION, "region=hz, sh"), Ok(()));
+        assert_eq!(check(MULTI_TERM_VERSION, "region=hz"), Ok(()));
+        assert_eq!(
+            check(SINGLE_TERM_VERSION, "region=hz&&env=prod"),
+            Err(GrayError::RuleFormat)
+        );
         assert_eq!(check("2.0.0", "region=hz"), Err(GrayError::RuleVersion));
         assert!(!evaluate("2.0.0", "region=hz", |_| Some("hz")));
         for wrong in [
@@ -130,7 +133,11 @@ mod tests {
             "a=1|b=2",
             "a=1&b=2",
         ] {
-            assert_eq!(check(MANY_TERMS, wrong), Err(GrayError::RuleFormat), "{wrong:?}");
+            assert_eq!(
+                check(MULTI_TERM_VERSION, wrong),
+                Err(GrayError::RuleFormat),
+                "{wrong:?}"
+            );
         }
     }
 
@@ -151,17 +158,17 @@ mod tests {
                     .wrapping_add(1_442_695_040_888_963_407);
                 text.push_str(pieces[(random >> 33) as usize % pieces.len()]);
             }
-            if check(MANY_TERMS, &text).is_err() {
+            if check(MULTI_TERM_VERSION, &text).is_err() {
                 continue;
             }
             accepted += 1;
             let first = text.split("||").next().unwrap_or_default();
-            let terms: Vec<_> = first.split("&&").filter_map(term).collect();
+            let terms: Vec<_> = first.split("&&").filter_map(parse_term).collect();
             let value = |name: &str| {
                 let (_, values) = terms.iter().find(|(own, _)| *own == name)?;
                 values.split(',').next().map(str::trim)
             };
-            assert!(evaluate(MANY_TERMS, &text, value), "{text:?}");
+            assert!(evaluate(MULTI_TERM_VERSION, &text, value), "{text:?}");
         }
         assert!(accepted > 100, "{accepted}");
     }

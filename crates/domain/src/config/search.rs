@@ -129,12 +129,12 @@ impl Query {
 }
 
 /// Group of configs that describe the tools of MCP servers, with their credentials.
-const TOOLS: &str = "mcp-tools";
+const MCP_TOOLS_GROUP: &str = "mcp-tools";
 
 /// Returns whether searches may inspect the content of a config. Otherwise a user could discover a credential character
 /// by character, and searches for a word would show lines with credentials.
 pub fn has_searchable_content(key: &ConfigKey) -> bool {
-    key.group() != TOOLS
+    key.group() != MCP_TOOLS_GROUP
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use storage::SecretHash;
 
-use super::index::{Index, Name, NameMatcher};
+use super::index::{Index, IndexedConfigName, NameMatcher};
 use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
@@ -25,7 +25,7 @@ const GROUPS_PROBED_MAX: usize = 1_024;
 
 /// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
 /// (docs/reference/benchmarks.md).
-const CONFIG_BYTES: usize = 700;
+const CONFIG_OVERHEAD_BYTES: usize = 700;
 
 /// All applied configs and gray versions.
 ///
@@ -35,7 +35,7 @@ const CONFIG_BYTES: usize = 700;
 #[derive(Debug)]
 pub struct Store {
     hasher: SecretHash,
-    shards: Vec<RwLock<HashSet<ByKey, SecretHash>>>,
+    shards: Vec<RwLock<HashSet<KeyedEntry, SecretHash>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
     /// Gray versions of the configs that have any. The stable version may be missing.
@@ -49,27 +49,27 @@ pub struct Store {
 /// Allows a set of entries to be searched by name. A map from names to entries would store each name twice, which
 /// together with the spare capacity of the hash table costs 3 MiB for 100,000 configs.
 #[derive(Debug)]
-struct ByKey(Arc<Entry>);
+struct KeyedEntry(Arc<Entry>);
 
-impl Borrow<ConfigKey> for ByKey {
+impl Borrow<ConfigKey> for KeyedEntry {
     fn borrow(&self) -> &ConfigKey {
         &self.0.key
     }
 }
 
-impl Hash for ByKey {
+impl Hash for KeyedEntry {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.0.key.hash(state);
     }
 }
 
-impl PartialEq for ByKey {
-    fn eq(&self, other: &ByKey) -> bool {
+impl PartialEq for KeyedEntry {
+    fn eq(&self, other: &KeyedEntry) -> bool {
         self.0.key == other.0.key
     }
 }
 
-impl Eq for ByKey {}
+impl Eq for KeyedEntry {}
 
 /// The version of a config that a client sees.
 #[derive(Clone, Debug)]
@@ -96,25 +96,25 @@ impl Default for Store {
 impl Store {
     /// The stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
-        read(self.shard(key)).get(key).map(|found| found.0.clone())
+        read_lock(self.shard(key)).get(key).map(|found| found.0.clone())
     }
 
     /// The gray versions of a config. Most configs have none.
-    pub fn grays(&self, key: &ConfigKey) -> GrayVersions {
+    pub fn gray_versions(&self, key: &ConfigKey) -> GrayVersions {
         if self.grays_len.load(Ordering::Acquire) == 0 {
             return GrayVersions::default();
         }
-        read(&self.grays).get(key).cloned().unwrap_or_default()
+        read_lock(&self.grays).get(key).cloned().unwrap_or_default()
     }
 
     /// The configs with gray versions.
-    pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
-        read(&self.grays).keys().cloned().collect()
+    pub fn keys_with_gray_versions(&self) -> Vec<ConfigKey> {
+        read_lock(&self.grays).keys().cloned().collect()
     }
 
     /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
     pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
-        if let Some(gray) = self.grays(key).select(client) {
+        if let Some(gray) = self.gray_versions(key).select(client) {
             return Some(SelectedVersion::Gray(gray.clone()));
         }
         self.get(key).map(SelectedVersion::Formal)
@@ -122,7 +122,7 @@ impl Store {
 
     /// The config with this ID, in any namespace.
     pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
-        let key = read(&self.index)
+        let key = read_lock(&self.index)
             .values()
             .find_map(|configs| configs.get(id).cloned())?;
         self.get(&key).filter(|entry| entry.id == id)
@@ -130,17 +130,17 @@ impl Store {
 
     /// Number of configs in a namespace.
     pub fn count(&self, namespace: &NamespaceId) -> usize {
-        read(&self.index).get(namespace).map_or(0, Index::len)
+        read_lock(&self.index).get(namespace).map_or(0, Index::len)
     }
 
     /// Namespaces that have configs.
     pub fn namespaces(&self) -> Vec<NamespaceId> {
-        read(&self.index).keys().cloned().collect()
+        read_lock(&self.index).keys().cloned().collect()
     }
 
     /// Number of configs.
     pub fn len(&self) -> usize {
-        read(&self.index).values().map(Index::len).sum()
+        read_lock(&self.index).values().map(Index::len).sum()
     }
 
     /// Approximate memory usage of all configs and gray versions, in bytes.
@@ -246,8 +246,8 @@ impl Store {
         let groups = match &query.group {
             Pattern::Exact(group) => vec![group.clone()],
             pattern => {
-                let index = read(&self.index);
-                let groups = index.get(&query.namespace).map(Index::groups);
+                let index = read_lock(&self.index);
+                let groups = index.get(&query.namespace).map(Index::group_counts);
                 let groups = groups.into_iter().flat_map(HashMap::keys);
                 let groups = groups.filter(|group| pattern.matches(group)).cloned();
                 let groups: Vec<_> = groups.take(GROUPS_PROBED_MAX + 1).collect();
@@ -258,7 +258,7 @@ impl Store {
             .iter()
             .map(|group| ConfigKey::new(&query.namespace, group, data_id));
         let found = keys.filter_map(|key| self.get(&key));
-        let shows = |entry: &Entry| visible.shows(&Resource::config(&entry.key));
+        let shows = |entry: &Entry| visible.is_visible(&Resource::config(&entry.key));
         let found = found.filter(|entry| query.matches(entry) && shows(entry));
         let mut found: Vec<_> = found.collect();
         found.sort_unstable_by_key(|entry| entry.id);
@@ -274,13 +274,13 @@ impl Store {
     ) -> (usize, Vec<Arc<Entry>>) {
         let names = NameMatcher::new(query, visible, &self.hasher);
         let all_are_visible = visible.is_unrestricted();
-        let known = all_are_visible.then(|| self.known_count(query)).flatten();
+        let known = all_are_visible.then(|| self.indexed_match_count(query)).flatten();
         if let Some(total) = known.filter(|total| wanted.start >= *total) {
             return (total, Vec::new());
         }
         let (mut count, mut from) = (0, Some(ConfigId(0)));
         if all_are_visible && query.data_id == Pattern::Any && query.group == Pattern::Any {
-            (count, from) = (wanted.start, self.id_at(&query.namespace, wanted.start));
+            (count, from) = (wanted.start, self.id_at_position(&query.namespace, wanted.start));
         }
         let mut items = Vec::new();
         while let Some(id) = from {
@@ -305,21 +305,26 @@ impl Store {
     }
 
     /// Number of configs that match a query without a Data ID condition, if the index has that count.
-    fn known_count(&self, query: &Query) -> Option<usize> {
-        let index = read(&self.index);
+    fn indexed_match_count(&self, query: &Query) -> Option<usize> {
+        let index = read_lock(&self.index);
         let Some(configs) = index.get(&query.namespace) else {
             return Some(0);
         };
         match (&query.data_id, &query.group) {
             (Pattern::Any, Pattern::Any) => Some(configs.len()),
-            (Pattern::Any, Pattern::Exact(group)) => Some(configs.groups().get(group).copied().unwrap_or(0)),
+            (Pattern::Any, Pattern::Exact(group)) => {
+                Some(configs.group_counts().get(group).copied().unwrap_or(0))
+            }
             _ => None,
         }
     }
 
-    fn id_at(&self, namespace: &NamespaceId, position: usize) -> Option<ConfigId> {
-        let index = read(&self.index);
-        index.get(namespace)?.at(position).map(|name| name.id)
+    fn id_at_position(&self, namespace: &NamespaceId, position: usize) -> Option<ConfigId> {
+        let index = read_lock(&self.index);
+        index
+            .get(namespace)?
+            .get_by_position(position)
+            .map(|name| name.id)
     }
 
     /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next chunk. The
@@ -328,10 +333,10 @@ impl Store {
         &self,
         namespace: &NamespaceId,
         from: ConfigId,
-        seen: impl FnOnce(&[Name]),
+        seen: impl FnOnce(&[IndexedConfigName]),
     ) -> Option<ConfigId> {
-        let index = read(&self.index);
-        let piece = index.get(namespace)?.from(from);
+        let index = read_lock(&self.index);
+        let piece = index.get(namespace)?.chunk_suffix(from);
         seen(piece);
         Some(ConfigId(piece.last()?.id.0.checked_add(1)?))
     }
@@ -339,7 +344,7 @@ impl Store {
     /// Makes a new stable version, or its removal, visible to readers. Only called by the single writer.
     pub(crate) fn publish(&self, key: &ConfigKey, entry: Option<Arc<Entry>>) {
         let new = entry.as_ref().map(|entry| entry.id);
-        let bytes_of = |entry: &Entry| CONFIG_BYTES + entry.content.len();
+        let bytes_of = |entry: &Entry| CONFIG_OVERHEAD_BYTES + entry.content.len();
         let added = entry.as_deref().map_or(0, bytes_of);
         let old = match entry {
             Some(entry) => {
@@ -348,18 +353,18 @@ impl Store {
                     "config {} is stored under the key {key}",
                     entry.key
                 );
-                write(self.shard(key)).replace(ByKey(entry))
+                write_lock(self.shard(key)).replace(KeyedEntry(entry))
             }
-            None => write(self.shard(key)).take(key),
+            None => write_lock(self.shard(key)).take(key),
         };
-        self.count_bytes(added, old.as_ref().map_or(0, |found| bytes_of(&found.0)));
+        self.update_memory_usage(added, old.as_ref().map_or(0, |found| bytes_of(&found.0)));
         // The old entry is dropped after the lock is released, so that the drop does not block readers.
         let old = old.map(|found| found.0.id);
         if old == new {
             return;
         }
         let namespace = key.namespace_id();
-        let mut index = write(&self.index);
+        let mut index = write_lock(&self.index);
         let configs = index.entry(namespace.clone()).or_default();
         if let Some(id) = old {
             configs.remove(id);
@@ -373,13 +378,13 @@ impl Store {
     }
 
     /// Makes the gray versions of a config visible to readers. Only called by the single writer.
-    pub(crate) fn publish_grays(&self, key: &ConfigKey, versions: GrayVersions) {
-        let mut grays = write(&self.grays);
+    pub(crate) fn publish_gray_versions(&self, key: &ConfigKey, versions: GrayVersions) {
+        let mut grays = write_lock(&self.grays);
         let bytes_of = |versions: &GrayVersions| -> usize {
             let all = versions.as_slice().iter();
-            all.map(|gray| CONFIG_BYTES + gray.content.len()).sum()
+            all.map(|gray| CONFIG_OVERHEAD_BYTES + gray.content.len()).sum()
         };
-        self.count_bytes(bytes_of(&versions), grays.get(key).map_or(0, bytes_of));
+        self.update_memory_usage(bytes_of(&versions), grays.get(key).map_or(0, bytes_of));
         if versions.is_empty() {
             grays.remove(key);
         } else {
@@ -388,12 +393,12 @@ impl Store {
         self.grays_len.store(grays.len(), Ordering::Release);
     }
 
-    fn count_bytes(&self, added: usize, removed: usize) {
+    fn update_memory_usage(&self, added: usize, removed: usize) {
         self.bytes.fetch_add(added, Ordering::Relaxed);
         self.bytes.fetch_sub(removed, Ordering::Relaxed);
     }
 
-    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<ByKey, SecretHash>> {
+    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, SecretHash>> {
         let hash = self.hasher.hash_one(key) as usize;
         &self.shards[hash % SHARDS]
     }
@@ -401,11 +406,11 @@ impl Store {
 
 /// Acquires a read lock and ignores poisoning: no code panics while it holds one of these locks, and the maps are
 /// consistent between two calls.
-fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
+fn read_lock<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
+fn write_lock<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
     lock.write().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -446,8 +451,8 @@ mod tests {
         let (long, short) = (entry("dev", "a", "a long text", 1), entry("dev", "a", "short", 1));
         let key = long.key.clone();
         for (entry, bytes) in [
-            (Some(long), CONFIG_BYTES + 11),
-            (Some(short), CONFIG_BYTES + 5),
+            (Some(long), CONFIG_OVERHEAD_BYTES + 11),
+            (Some(short), CONFIG_OVERHEAD_BYTES + 5),
             (None, 0),
         ] {
             store.publish(&key, entry);
@@ -535,7 +540,7 @@ mod tests {
             .iter()
             .flat_map(|id| groups.iter().map(move |group| (id, group)))
         {
-            let some = VisibilityFilter::matching("dev:*e*:config/*1*");
+            let some = VisibilityFilter::from_pattern("dev:*e*:config/*1*");
             let contents = [Pattern::Any, Pattern::contains("t 1")].into_iter();
             let everything = VisibilityFilter::everything();
             for (content, visible) in
@@ -548,7 +553,7 @@ mod tests {
                     content,
                     ..Query::default()
                 };
-                let shows = |entry: &Arc<Entry>| visible.shows(&Resource::config(&entry.key));
+                let shows = |entry: &Arc<Entry>| visible.is_visible(&Resource::config(&entry.key));
                 let meet = |entry: &&Arc<Entry>| query.matches(entry) && shows(entry);
                 let expected: Vec<_> = all.iter().filter(meet).cloned().collect();
                 let mut walked = Vec::new();

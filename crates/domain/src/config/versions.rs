@@ -14,7 +14,7 @@ pub struct Versions {
 
 impl Versions {
     /// MD5 of the version that this client sees; `None` if it sees none.
-    pub fn seen_by(&self, client: &Client<'_>) -> Option<Md5> {
+    pub fn md5_for_client(&self, client: &Client<'_>) -> Option<Md5> {
         let gray = self.grays.select(client).map(|gray| gray.md5);
         gray.or(self.formal)
     }

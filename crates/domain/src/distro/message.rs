@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::model::ServiceKey;
-use crate::naming::{BUCKETS, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
+use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
 
 /// Summary of a node's replica of the records of one origin (one run of a node).
 #[derive(Clone, Debug, PartialEq)]
@@ -15,7 +15,7 @@ pub struct OriginDigest {
     /// The newest known change. It is above `known` if it arrived out of order.
     pub newest: Revision,
     /// Digest of the records.
-    pub sums: Box<[u64; BUCKETS]>,
+    pub sums: Box<[u64; BUCKET_COUNT]>,
     /// Time since the sender last received a message from the origin while they are connected, in milliseconds. 0 from
     /// a node of an earlier version.
     pub silent_ms: u64,

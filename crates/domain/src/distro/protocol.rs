@@ -8,24 +8,24 @@ use std::sync::Arc;
 
 use crate::naming::bugs::{Bug, is_bug_enabled};
 use crate::naming::{
-    BUCKETS, Batch, BatchRejected, Digest, DropProgress, Origin, RecordKey, Registry, Revision,
+    BUCKET_COUNT, Batch, BatchRejected, Digest, DropProgress, Origin, RecordKey, Registry, Revision,
 };
 
 use super::message::{IncompleteData, Message, OriginDigest};
-use fetch::Pull;
-use stamps::Stamps;
+use fetch::BucketFetch;
+use stamps::PendingStamps;
 
 /// Maximum number of changes in a batch.
-const BATCH_COUNT: usize = 256;
+const BATCH_CHANGES_MAX: usize = 256;
 /// Maximum number of unacknowledged batches per peer.
-const BATCHES_IN_FLIGHT: usize = 4;
+const BATCHES_IN_FLIGHT_MAX: usize = 4;
 /// Maximum number of records sent in response to [`Message::Ask`] in one call. The bucket that reaches the limit is
 /// still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
 /// Maximum number of pending bucket requests per peer. Beyond it, all are sent immediately.
-const PENDING_BUCKET_REQUESTS_MAX: usize = 16 * BUCKETS;
+const PENDING_BUCKET_REQUESTS_MAX: usize = 16 * BUCKET_COUNT;
 /// Interval at which digests are sent, in milliseconds.
-const VERIFY_MS: u64 = 5_000;
+const VERIFY_INTERVAL_MS: u64 = 5_000;
 /// Heartbeat interval of an idle stream, in milliseconds.
 const HEARTBEAT_INTERVAL_MS: u64 = 1_000;
 /// A stream without a message for this many milliseconds is considered dead.
@@ -39,19 +39,19 @@ const LOAD_EXTENSION_MS: u64 = 1_000;
 /// does so only every 30 s; its version 2.0 needs another 10 s to detect the broken connection. Instances that died
 /// with the node stay listed for the same time. This is acceptable: callers retry after reaching a dead provider,
 /// whereas a missing one is an outage.
-pub const GRACE_MS: u64 = 45_000;
+pub const GRACE_PERIOD_MS: u64 = 45_000;
 /// Time after which nodes adopt the records of reconnecting clients from a lost node, in milliseconds. This is shortly
 /// before the grace period ends.
-const ADOPT_AFTER_MS: u64 = GRACE_MS - 15_000;
+const ADOPT_AFTER_MS: u64 = GRACE_PERIOD_MS - 15_000;
 /// The monotonic time at which a node starts, in milliseconds. It is not 0, because other nodes report how long an
 /// origin has been unreachable, and that may have begun before this node started.
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
 /// Time after which a starting node stops waiting for a peer with data, in milliseconds.
-const LOAD_MS: u64 = 5_000;
+const LOAD_TIMEOUT_MS: u64 = 5_000;
 /// Time for which readers must wait after a start if no other node has sent its records, in milliseconds. By then the
 /// clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md, "Failure handling";
 /// the Rust SDK takes 13 s).
-pub const REDO_MS: u64 = 15_000;
+pub const CLIENT_REDO_WAIT_MS: u64 = 15_000;
 
 /// A message to send.
 #[derive(Clone, Debug, PartialEq)]
@@ -94,7 +94,7 @@ struct Peer {
     lacks: Option<IncompleteData>,
     /// Other origins whose records the peer has, and whether it is connected to them.
     hears: BTreeMap<Origin, bool>,
-    pulls: BTreeMap<Origin, Pull>,
+    pulls: BTreeMap<Origin, BucketFetch>,
     /// Pending bucket requests of the peer, each with the record to resume after.
     asks: BTreeMap<(Origin, usize), Option<RecordKey>>,
 }
@@ -102,7 +102,7 @@ struct Peer {
 impl Peer {
     /// True if there are unsent changes for the peer and it can accept them.
     fn can_send_changes(&self, registry: &Registry) -> bool {
-        let takes = self.origin.is_some() && !self.waits && self.in_flight < BATCHES_IN_FLIGHT;
+        let takes = self.origin.is_some() && !self.waits && self.in_flight < BATCHES_IN_FLIGHT_MAX;
         takes && self.sent < registry.newest_revision()
     }
 }
@@ -126,7 +126,7 @@ pub struct Distro {
     /// Members that shared the responsibility for services at the last check.
     lived: BTreeSet<u64>,
     verified_ms: u64,
-    stamps: Stamps,
+    stamps: PendingStamps,
     /// True if a peer was lost since the last [`Distro::poll`].
     lost: bool,
     /// When this node started loading; `None` once it has finished.
@@ -159,7 +159,7 @@ impl Distro {
             given_up: BTreeMap::new(),
             lived: BTreeSet::from([me.node]),
             verified_ms: now_ms,
-            stamps: Stamps::new(now_ms),
+            stamps: PendingStamps::new(now_ms),
             lost: false,
             loading_since: Some(now_ms),
             fed: false,
@@ -189,29 +189,29 @@ impl Distro {
 
     /// Waits until `until_ms` for clients to re-register the instances that this node had before it started. Complete
     /// data from a peer ends the wait early.
-    pub fn await_clients(&mut self, until_ms: u64) {
+    pub fn wait_for_clients(&mut self, until_ms: u64) {
         self.awaits_until_ms = until_ms;
     }
 
     /// Sets the revision up to which this node's changes are persisted. Later removals are retained, as they are for a
     /// peer that has not acknowledged them.
-    pub fn set_persisted(&mut self, kept: Option<Revision>) {
+    pub fn set_persisted_revision(&mut self, kept: Option<Revision>) {
         self.kept = kept;
     }
 
     /// True while clients are the only source of instance data and still need time to register again.
-    pub fn awaits_clients(&self, now_ms: u64) -> bool {
+    pub fn is_waiting_for_clients(&self, now_ms: u64) -> bool {
         !self.fed && now_ms < self.awaits_until_ms
     }
 
     /// True if this node is connected to the origin.
-    pub fn is_connected_to(&self, origin: Origin) -> bool {
+    pub fn is_origin_connected(&self, origin: Origin) -> bool {
         self.peers.values().any(|peer| peer.origin == Some(origin))
     }
 
     /// Set while this node's data is incomplete, so that starting peers prefer to load from others.
     fn incomplete_data(&self, now_ms: u64) -> Option<IncompleteData> {
-        let lacks = self.is_loading() || self.awaits_clients(now_ms);
+        let lacks = self.is_loading() || self.is_waiting_for_clients(now_ms);
         lacks.then(|| IncompleteData {
             awaits_ms: self.awaits_until_ms.saturating_sub(now_ms),
         })
@@ -224,12 +224,12 @@ impl Distro {
     }
 
     /// True if this node is connected to a majority of the members, counting itself.
-    pub fn sees_majority(&self) -> bool {
+    pub fn is_connected_to_majority(&self) -> bool {
         self.live_members().count() * 2 > self.members.len()
     }
 
     /// Gauges for metrics.
-    pub fn sizes(&self, registry: &Registry) -> DistroStats {
+    pub fn stats(&self, registry: &Registry) -> DistroStats {
         let newest = registry.newest_revision().0;
         let behind = self
             .peers
@@ -314,7 +314,7 @@ impl Distro {
                 peer.sent = peer.confirmed;
                 peer.in_flight = 0;
                 self.absent.remove(&origin);
-                self.verify(now_ms, registry, from, false);
+                self.send_digests(now_ms, registry, from, false);
             }
             Message::Changes(batch) if Some(batch.origin) == peer.origin => {
                 self.on_changes(now_ms, registry, from, batch);
@@ -326,7 +326,7 @@ impl Distro {
                     peer.sent = known;
                     peer.waits = false;
                 }
-                self.on_confirmed(registry);
+                self.discard_acknowledged_removals(registry);
             }
             Message::Verify {
                 heard,
@@ -342,14 +342,14 @@ impl Distro {
                 registry.observe_times(now_ms, times);
                 self.on_verify(now_ms, registry, from, heard, begin_again);
             }
-            Message::AskVerify => self.verify(now_ms, registry, from, false),
+            Message::AskVerify => self.send_digests(now_ms, registry, from, false),
             Message::Alive { times } => registry.observe_times(now_ms, times),
             Message::Ask {
                 origin,
                 buckets,
                 after,
             } => {
-                let asked = buckets.into_iter().filter(|bucket| *bucket < BUCKETS);
+                let asked = buckets.into_iter().filter(|bucket| *bucket < BUCKET_COUNT);
                 peer.asks
                     .extend(asked.map(|bucket| ((origin, bucket), after.clone())));
                 if peer.asks.len() > PENDING_BUCKET_REQUESTS_MAX {
@@ -359,7 +359,7 @@ impl Distro {
             Message::Bucket(bucket) => self.on_bucket(now_ms, registry, from, bucket),
             Message::Stamps(stamps) => {
                 for (service, stamp) in stamps {
-                    registry.raise_stamp_to(now_ms, &service, stamp);
+                    registry.raise_to_peer_stamp(now_ms, &service, stamp);
                 }
             }
             // The message is ignored: its sender is not the origin that it names, or it refers to another run of this
@@ -384,12 +384,12 @@ impl Distro {
         self.request_digests_again(now_ms);
         registry.set_single_node(self.members_known && self.members.len() == 1);
         // A single node needs no acknowledgements.
-        self.on_confirmed(registry);
+        self.discard_acknowledged_removals(registry);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
-        if now_ms >= self.verified_ms + VERIFY_MS {
+        if now_ms >= self.verified_ms + VERIFY_INTERVAL_MS {
             self.verified_ms = now_ms;
             for peer in &peers {
-                self.verify(now_ms, registry, *peer, false);
+                self.send_digests(now_ms, registry, *peer, false);
             }
         }
         let (mut room, mut made) = (RECORDS_PER_POLL, Vec::new());
@@ -421,7 +421,7 @@ impl Distro {
     }
 
     /// True if [`Distro::poll`] should be called immediately.
-    pub fn is_due(&self, registry: &Registry) -> bool {
+    pub fn needs_poll(&self, registry: &Registry) -> bool {
         let to_say = |peer: &Peer| !peer.asks.is_empty() || peer.can_send_changes(registry);
         self.is_loading() || self.peers.values().any(to_say)
     }
@@ -432,7 +432,7 @@ impl Distro {
             && let Some(peer) = self.peers.get_mut(&to)
             && let Some(((origin, bucket), after)) = peer.asks.pop_first()
         {
-            let bucket = registry.bucket(origin, bucket, after.as_ref());
+            let bucket = registry.bucket_page(origin, bucket, after.as_ref());
             room = room.saturating_sub(bucket.deltas.len().max(1));
             self.enqueue(now_ms, to, Message::Bucket(bucket));
         }
@@ -452,9 +452,9 @@ impl Distro {
             let batch = match made.iter().find(|batch| batch.from == peer.sent) {
                 Some(batch) => Arc::clone(batch),
                 None => {
-                    let Some(batch) = registry.batch(peer.sent, BATCH_COUNT) else {
+                    let Some(batch) = registry.change_batch(peer.sent, BATCH_CHANGES_MAX) else {
                         peer.waits = true;
-                        return self.verify(now_ms, registry, to, true);
+                        return self.send_digests(now_ms, registry, to, true);
                     };
                     let batch = Arc::new(batch);
                     made.push(Arc::clone(&batch));
@@ -470,7 +470,7 @@ impl Distro {
     fn on_changes(&mut self, now_ms: u64, registry: &mut Registry, from: u64, batch: Arc<Batch>) {
         let origin = batch.origin;
         // A received batch has no other owner, so this does not copy it.
-        let (known, go_on) = match registry.apply(now_ms, Arc::unwrap_or_clone(batch)) {
+        let (known, go_on) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
             Ok(known) => (known, false),
             Err(BatchRejected::Gap { floor }) => (floor, true),
             Err(BatchRejected::Own) => return,
@@ -479,7 +479,7 @@ impl Distro {
     }
 
     /// Lets the registry discard removals and tombstones that are persisted and acknowledged by every member.
-    fn on_confirmed(&mut self, registry: &mut Registry) {
+    fn discard_acknowledged_removals(&mut self, registry: &mut Registry) {
         if !self.members_known {
             return;
         }
@@ -491,7 +491,7 @@ impl Distro {
         registry.set_acknowledged_revision(confirmed);
     }
 
-    fn verify(&mut self, now_ms: u64, registry: &Registry, to: u64, begin_again: bool) {
+    fn send_digests(&mut self, now_ms: u64, registry: &Registry, to: u64, begin_again: bool) {
         let sums = |digest: &Digest| Box::new(*digest.sums());
         let own = OriginDigest {
             origin: self.me,
@@ -512,8 +512,8 @@ impl Distro {
             Some(OriginDigest {
                 origin,
                 known,
-                newest: registry.newest_of(origin),
-                sums: sums(registry.digest_of(origin)?),
+                newest: registry.newest_origin_revision(origin),
+                sums: sums(registry.origin_digest(origin)?),
                 silent_ms: ago(heard_ms),
                 absent_ms: heard_ms.is_none().then(|| ago(last_ms())),
             })
@@ -548,7 +548,8 @@ impl Distro {
     /// Drops the records of an unreachable origin once the grace period since its last message has ended.
     fn check_unreachable_origins(&mut self, now_ms: u64, registry: &mut Registry) {
         // A peer that has just connected may be able to reach an origin that this node cannot.
-        let may_drop = self.sees_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
+        let may_drop =
+            self.is_connected_to_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
         let origins: Vec<Origin> = registry.origins().map(|(origin, _, _)| origin).collect();
         // While records are still being fetched, the time for which their origin was unreachable is already known.
         let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
@@ -572,16 +573,20 @@ impl Distro {
             if now_ms >= since + ADOPT_AFTER_MS && may_drop {
                 registry.adopt_records(now_ms, origin, heard_ms.unwrap_or_default());
             }
-            let grace_ms = if is_bug_enabled(Bug::NoGrace) { 0 } else { GRACE_MS };
+            let grace_ms = if is_bug_enabled(Bug::NoGrace) {
+                0
+            } else {
+                GRACE_PERIOD_MS
+            };
             if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(Bug::GraceNeverEnds) {
                 self.given_up.insert(origin.node, origin.boot);
                 match registry.drop_origin(now_ms, origin) {
                     DropProgress::All => drop(self.absent.remove(&origin)),
                     // The next poll drops more records.
                     DropProgress::More => {}
-                    // The remaining records are checked again after [`VERIFY_MS`].
+                    // The remaining records are checked again after [`VERIFY_INTERVAL_MS`].
                     DropProgress::Covering => {
-                        let again = (now_ms + VERIFY_MS).saturating_sub(GRACE_MS);
+                        let again = (now_ms + VERIFY_INTERVAL_MS).saturating_sub(GRACE_PERIOD_MS);
                         self.absent.insert(origin, again);
                     }
                 }
@@ -604,7 +609,7 @@ impl Distro {
         }
     }
 
-    /// Ends the loading phase. It ends when all members have sent their data. After [`LOAD_MS`] it ends even if members
+    /// Ends the loading phase. It ends when all members have sent their data. After [`LOAD_TIMEOUT_MS`] it ends even if members
     /// are missing, unless a peer with data is still sending.
     ///
     /// If no peer had complete data, this node waits for clients. If it had instances before, the length of the wait is
@@ -613,7 +618,7 @@ impl Distro {
     /// wait its data counts as complete.
     fn check_loading(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
-            (Some(origin), Some(to)) => registry.floor_of(origin) >= to && peer.pulls.is_empty(),
+            (Some(origin), Some(to)) => registry.complete_revision(origin) >= to && peer.pulls.is_empty(),
             _ => false,
         };
         let Some(since) = self.loading_since else {
@@ -632,14 +637,14 @@ impl Distro {
         }
         let heard_out = |peer: &Peer| peer.lacks.is_some() || has_sent_all(peer);
         let all = self.members_known && self.peers.len() + 1 == self.members.len();
-        let late = self.members_known && now_ms >= since + LOAD_MS;
+        let late = self.members_known && now_ms >= since + LOAD_TIMEOUT_MS;
         if (all || late) && self.peers.values().all(heard_out) {
             self.loading_since = None;
             self.fed = self.peers.values().any(|peer| peer.lacks.is_none());
             if self.awaits_until_ms == 0 && !is_bug_enabled(Bug::NoCommonWait) {
                 let awaited = self.peers.values().filter_map(|peer| peer.lacks);
                 let longest_ms = awaited.map(|lacks| lacks.awaits_ms).max().unwrap_or_default();
-                let alone_until_ms = if all { 0 } else { since + REDO_MS };
+                let alone_until_ms = if all { 0 } else { since + CLIENT_REDO_WAIT_MS };
                 self.awaits_until_ms = alone_until_ms.max(now_ms + longest_ms);
             }
         }

@@ -19,7 +19,7 @@ pub struct AmbiguousAddress;
 /// # Errors
 /// The text after the last `@` might not be the intended host.
 pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
-    let one = |typed: &str| match after_authority(typed).contains('@') {
+    let one = |typed: &str| match url_path_and_query(typed).contains('@') {
         true => Err(AmbiguousAddress),
         false => Ok(without_credentials(typed.trim())),
     };
@@ -42,14 +42,14 @@ pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
     let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
     // The colon distinguishes credentials from an email address.
     let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
-    match has_login && !after_authority(url).contains('@') {
+    match has_login && !url_path_and_query(url).contains('@') {
         true => format!("{before}{}{after}", without_credentials(url)).into(),
         false => reason.into(),
     }
 }
 
 /// Returns the path, query and fragment of a URL.
-fn after_authority(url: &str) -> &str {
+fn url_path_and_query(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     rest.split_once(['/', '?', '#']).map_or("", |(_, after)| after)
 }

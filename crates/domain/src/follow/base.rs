@@ -14,10 +14,10 @@ pub struct RegistryId(pub u64);
 
 impl RegistryId {
     /// The registry of the current sync task, regardless of its address.
-    pub const FOLLOWED: RegistryId = RegistryId(0);
+    pub const CURRENT_SYNC_TASK: RegistryId = RegistryId(0);
 
     /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
-    pub fn of(address: &str) -> RegistryId {
+    pub fn from_address(address: &str) -> RegistryId {
         let address = without_credentials(address.trim()).to_lowercase();
         let place = address.split_once("://").map_or(&*address, |(_, place)| place);
         let place = place.trim_end_matches('/');
@@ -31,7 +31,7 @@ impl RegistryId {
         RegistryId(hash.max(1))
     }
 
-    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::FOLLOWED`], which is internal to the sync
+    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::CURRENT_SYNC_TASK`], which is internal to the sync
     /// worker.
     pub fn from_hex(text: &str) -> Option<RegistryId> {
         u64::from_str_radix(text, 16)
@@ -49,7 +49,7 @@ impl std::fmt::Display for RegistryId {
 
 /// The sync base of one config, persistent instance or namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BaseEntry {
+pub struct SyncBaseEntry {
     /// The config, instance or namespace.
     pub about: SyncKey,
     /// The MD5s of both sides.
@@ -60,10 +60,10 @@ pub struct BaseEntry {
 
 impl BaseMd5s {
     /// The sync base of a namespace, which records only that it existed on both sides.
-    pub const EXISTS: BaseMd5s = BaseMd5s::on(Md5([0; 16]));
+    pub const NAMESPACE_EXISTS: BaseMd5s = BaseMd5s::with_same_md5(Md5([0; 16]));
 
     /// Creates a sync base with the same MD5 on both sides.
-    pub const fn on(md5: Md5) -> BaseMd5s {
+    pub const fn with_same_md5(md5: Md5) -> BaseMd5s {
         BaseMd5s {
             theirs: md5,
             ours: md5,
@@ -78,7 +78,7 @@ impl BaseMd5s {
 /// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry
 /// fails that test, so its missing configs are not mistaken for deletions.
 pub fn matching_registries(
-    base: &[BaseEntry],
+    base: &[SyncBaseEntry],
     addresses: &[RegistryId],
     md5_there: impl Fn(&ConfigKey) -> Option<Md5>,
 ) -> Vec<RegistryId> {
@@ -104,21 +104,24 @@ mod tests {
 
     #[test]
     fn equivalent_addresses_have_same_id() {
-        let id = RegistryId::of("http://nacos.example:8848");
+        let id = RegistryId::from_address("http://nacos.example:8848");
         for same in ["Nacos.example", "http://ann:secret@nacos.example:8848/nacos/"] {
-            assert_eq!(RegistryId::of(same), id, "{same}");
+            assert_eq!(RegistryId::from_address(same), id, "{same}");
         }
-        assert_ne!(RegistryId::of("nacos.example:8849"), id);
-        assert_eq!(RegistryId::of("a"), RegistryId(0x0cc1_75b9_c0f1_b6a8));
+        assert_ne!(RegistryId::from_address("nacos.example:8849"), id);
+        assert_eq!(RegistryId::from_address("a"), RegistryId(0x0cc1_75b9_c0f1_b6a8));
     }
 
     #[test]
     fn base_applies_by_address_or_if_most_configs_are_unchanged() {
-        let (database, node) = (RegistryId::of("db:3306/nacos"), RegistryId::of("node"));
+        let (database, node) = (
+            RegistryId::from_address("db:3306/nacos"),
+            RegistryId::from_address("node"),
+        );
         let md5 = Md5::of(b"content");
-        let base = ["a", "b", "c"].map(|data_id| BaseEntry {
+        let base = ["a", "b", "c"].map(|data_id| SyncBaseEntry {
             about: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
-            agreed: BaseMd5s::on(md5),
+            agreed: BaseMd5s::with_same_md5(md5),
             registry: database,
         });
         let matching = |address, present: &[&str]| {

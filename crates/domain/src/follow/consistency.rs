@@ -14,7 +14,7 @@ const TRACKED_DIFFERENCES_MAX: usize = 1_000;
 
 /// Describes how the instance lists that SDKs get for a service differ; `None` if they match. Instances for which
 /// `may_differ` is true are compared only by presence.
-pub fn difference(
+pub fn describe_difference(
     theirs: &[(Endpoint, Registered)],
     ours: &[(Endpoint, Registered)],
     may_differ: impl Fn(&Endpoint) -> bool,
@@ -113,16 +113,16 @@ mod tests {
             served_instance(2, 1.0, false),
             served_instance(3, 0.0, true),
         ];
-        assert_eq!(difference(&theirs, &theirs[..1], |_| false), None);
+        assert_eq!(describe_difference(&theirs, &theirs[..1], |_| false), None);
         let ours = [served_instance(1, 2.0, true), served_instance(2, 1.0, true)];
         assert_eq!(
-            difference(&theirs, &ours, |_| false).as_deref(),
+            describe_difference(&theirs, &ours, |_| false).as_deref(),
             Some(
                 "10.0.0.1:1:DEFAULT has weight 1 in the remote registry and 2 in the local cluster (and 1 more with differences)"
             )
         );
         assert_eq!(
-            difference(&theirs, &ours, |_| true).as_deref(),
+            describe_difference(&theirs, &ours, |_| true).as_deref(),
             Some("10.0.0.1:2:DEFAULT is served only by the local cluster")
         );
     }

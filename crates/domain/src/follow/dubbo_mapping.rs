@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 pub const GROUP: &str = "mapping";
 
 /// Returns the union of both lists, sorted so that the result is the same on both sides.
-pub fn merged(theirs: &str, ours: &str) -> String {
+pub fn merge_application_lists(theirs: &str, ours: &str) -> String {
     let names = theirs.split(',').chain(ours.split(','));
     let names: BTreeSet<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();
     names.into_iter().collect::<Vec<_>>().join(",")
@@ -22,10 +22,19 @@ mod tests {
 
     #[test]
     fn merge_returns_union_without_duplicates() {
-        assert_eq!(merged("order,pay", "shop, order,"), "order,pay,shop");
-        assert_eq!(merged("", "shop"), "shop");
+        assert_eq!(
+            merge_application_lists("order,pay", "shop, order,"),
+            "order,pay,shop"
+        );
+        assert_eq!(merge_application_lists("", "shop"), "shop");
         let (one, other) = ("b,a", "c,a");
-        assert_eq!(merged(one, other), merged(other, one));
-        assert_eq!(merged(&merged(one, other), one), merged(one, other));
+        assert_eq!(
+            merge_application_lists(one, other),
+            merge_application_lists(other, one)
+        );
+        assert_eq!(
+            merge_application_lists(&merge_application_lists(one, other), one),
+            merge_application_lists(one, other)
+        );
     }
 }

@@ -31,7 +31,7 @@ enum Field<'a> {
 }
 
 impl Field<'_> {
-    fn is_same(self, one: &Instance, other: &Instance) -> bool {
+    fn has_equal_value(self, one: &Instance, other: &Instance) -> bool {
         match self {
             Field::Weight => one.weight == other.weight,
             Field::Enabled => one.enabled == other.enabled,
@@ -41,7 +41,7 @@ impl Field<'_> {
 }
 
 /// Returns `kept` with the selected fields taken from `other`.
-fn with_fields_from(
+fn merge_selected_fields(
     kept: &Arc<Instance>,
     other: &Instance,
     is_chosen: impl Fn(Field<'_>) -> bool,
@@ -113,9 +113,9 @@ impl InstanceMerge {
             .map(|(name, _)| Field::Metadata(name))
             .chain([Field::Weight, Field::Enabled]);
         fields.any(|field| {
-            let is_sent = |side| self.sent.iter().any(|sent| field.is_same(sent, side));
-            let is_changed = |side| !field.is_same(side, base) && !is_sent(side);
-            !field.is_same(here, there) && is_changed(here) && is_changed(there)
+            let is_sent = |side| self.sent.iter().any(|sent| field.has_equal_value(sent, side));
+            let is_changed = |side| !field.has_equal_value(side, base) && !is_sent(side);
+            !field.has_equal_value(here, there) && is_changed(here) && is_changed(there)
         })
     }
 
@@ -126,14 +126,18 @@ impl InstanceMerge {
             self.sent
                 .iter()
                 .chain(&self.earlier)
-                .any(|sent| field.is_same(sent, there))
+                .any(|sent| field.has_equal_value(sent, there))
         };
         // A third value that appears after the local value was written is assumed to be newer. If the assumption is
         // wrong, the next list contains the local value, which then counts as a remote change.
-        let is_written = |field: Field<'_>| self.sent.last().is_some_and(|last| field.is_same(last, here));
-        let is_newer = |field: Field<'_>| is_written(field) && !field.is_same(there, &base);
-        let merged = with_fields_from(here, there, |field| {
-            (field.is_same(here, &base) || is_newer(field)) && !is_echo(field)
+        let is_written = |field: Field<'_>| {
+            self.sent
+                .last()
+                .is_some_and(|last| field.has_equal_value(last, here))
+        };
+        let is_newer = |field: Field<'_>| is_written(field) && !field.has_equal_value(there, &base);
+        let merged = merge_selected_fields(here, there, |field| {
+            (field.has_equal_value(here, &base) || is_newer(field)) && !is_echo(field)
         });
         if merged == *there {
             self.earlier.clear();
@@ -141,16 +145,18 @@ impl InstanceMerge {
         if merged != *here {
             self.is_edited = true;
             for sent in &mut self.sent {
-                *sent = with_fields_from(sent, &merged, |field| !field.is_same(here, &merged));
+                *sent = merge_selected_fields(sent, &merged, |field| !field.has_equal_value(here, &merged));
             }
         }
-        self.base = Some(with_fields_from(&base, there, |field| field.is_same(here, there)));
+        self.base = Some(merge_selected_fields(&base, there, |field| {
+            field.has_equal_value(here, there)
+        }));
         merged
     }
 
     /// Decides whether to write `wanted` to the remote registry now, and records the write. `there` is the listed
     /// instance, if any.
-    pub(super) fn write(
+    pub(super) fn plan_remote_write(
         &mut self,
         now_ms: u64,
         wanted: &Arc<Instance>,
@@ -208,7 +214,7 @@ impl InstanceMerge {
 }
 
 /// Returns the operator patches that turn `before` into `after`.
-pub(super) fn changes(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
+pub(super) fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
     let given = after.metadata.iter();
     let given: Metadata = given
         .filter(|(name, value)| before.metadata.get(name) != Some(value))
@@ -242,7 +248,7 @@ pub(super) fn changes(before: &Instance, after: &Instance) -> Vec<OverridePatch>
 mod tests {
     use super::*;
 
-    fn instance_with(weight: f64, enabled: bool) -> Arc<Instance> {
+    fn test_instance(weight: f64, enabled: bool) -> Arc<Instance> {
         Arc::new(Instance {
             weight,
             enabled,
@@ -251,32 +257,32 @@ mod tests {
     }
 
     /// Runs one comparison. Returns the merged instance and whether it is written.
-    fn compare(
+    fn run_comparison(
         link: &mut InstanceMerge,
         now_ms: u64,
         here: &Arc<Instance>,
         there: &Arc<Instance>,
     ) -> (Arc<Instance>, Option<WriteAttempt>) {
         let merged = link.merge(here, there);
-        let attempt = link.write(now_ms, &merged, Some(there));
+        let attempt = link.plan_remote_write(now_ms, &merged, Some(there));
         (merged, attempt)
     }
 
     fn synced_state() -> InstanceMerge {
-        InstanceMerge::new(&instance_with(1.0, true), Vec::new(), false)
+        InstanceMerge::new(&test_instance(1.0, true), Vec::new(), false)
     }
 
     #[test]
     fn changes_of_different_fields_are_both_kept() {
-        let (merged, attempt) = compare(
+        let (merged, attempt) = run_comparison(
             &mut synced_state(),
             1,
-            &instance_with(5.0, true),
-            &instance_with(1.0, false),
+            &test_instance(5.0, true),
+            &test_instance(1.0, false),
         );
         assert_eq!(
             (merged, attempt),
-            (instance_with(5.0, false), Some(WriteAttempt::First))
+            (test_instance(5.0, false), Some(WriteAttempt::First))
         );
     }
 
@@ -284,10 +290,11 @@ mod tests {
     fn hidden_registration_is_retried() {
         let (mut link, off, on) = (
             synced_state(),
-            instance_with(1.0, false),
-            instance_with(1.0, true),
+            test_instance(1.0, false),
+            test_instance(1.0, true),
         );
-        let attempts = [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| compare(&mut link, now_ms, &off, &on));
+        let attempts =
+            [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| run_comparison(&mut link, now_ms, &off, &on));
         assert!(attempts.iter().all(|(merged, _)| *merged == off));
         let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Again));
         assert_eq!(
@@ -300,39 +307,45 @@ mod tests {
     fn stale_echo_of_own_write_is_not_remote_change() {
         let (mut link, off, on) = (
             synced_state(),
-            instance_with(1.0, false),
-            instance_with(1.0, true),
+            test_instance(1.0, false),
+            test_instance(1.0, true),
         );
-        compare(&mut link, 1, &off, &on);
-        assert_eq!(compare(&mut link, 100, &on, &on).1, Some(WriteAttempt::First));
-        assert_eq!(compare(&mut link, 200, &on, &on), (Arc::clone(&on), None));
-        assert_eq!(compare(&mut link, 500, &on, &off), (Arc::clone(&on), None));
-        assert_eq!(compare(&mut link, 4_000, &on, &on), (Arc::clone(&on), None));
-        assert_eq!(compare(&mut link, 5_000, &on, &off), (off, None));
+        run_comparison(&mut link, 1, &off, &on);
+        assert_eq!(
+            run_comparison(&mut link, 100, &on, &on).1,
+            Some(WriteAttempt::First)
+        );
+        assert_eq!(run_comparison(&mut link, 200, &on, &on), (Arc::clone(&on), None));
+        assert_eq!(run_comparison(&mut link, 500, &on, &off), (Arc::clone(&on), None));
+        assert_eq!(
+            run_comparison(&mut link, 4_000, &on, &on),
+            (Arc::clone(&on), None)
+        );
+        assert_eq!(run_comparison(&mut link, 5_000, &on, &off), (off, None));
     }
 
     #[test]
     fn later_remote_change_wins_over_unconfirmed_write() {
         let mut link = synced_state();
-        compare(&mut link, 1, &instance_with(2.0, true), &instance_with(1.0, true));
-        let (merged, attempt) = compare(
+        run_comparison(&mut link, 1, &test_instance(2.0, true), &test_instance(1.0, true));
+        let (merged, attempt) = run_comparison(
             &mut link,
             500,
-            &instance_with(2.0, true),
-            &instance_with(3.0, true),
+            &test_instance(2.0, true),
+            &test_instance(3.0, true),
         );
-        assert_eq!((merged, attempt), (instance_with(3.0, true), None));
+        assert_eq!((merged, attempt), (test_instance(3.0, true), None));
     }
 
     #[test]
     fn change_can_be_reverted_once_listed() {
         let (mut link, off, on) = (
             synced_state(),
-            instance_with(1.0, false),
-            instance_with(1.0, true),
+            test_instance(1.0, false),
+            test_instance(1.0, true),
         );
-        compare(&mut link, 1, &off, &on);
-        compare(&mut link, 500, &off, &off);
-        assert_eq!(compare(&mut link, 1_000, &off, &on), (on, None));
+        run_comparison(&mut link, 1, &off, &on);
+        run_comparison(&mut link, 500, &off, &off);
+        assert_eq!(run_comparison(&mut link, 1_000, &off, &on), (on, None));
     }
 }

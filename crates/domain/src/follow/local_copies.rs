@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use super::instance_merge::InstanceMerge;
-use super::plan::{Comparison, SyncPlan, WriteOperation, WriteTarget};
+use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget};
 use super::remote_copies::{Address, ClassifiedInstances, RemoteCopies, address};
 use super::{Registered, RemovalEffect};
 use crate::model::Endpoint;
@@ -29,7 +29,7 @@ pub(super) struct LocalCopies {
 impl LocalCopies {
     pub(super) fn compare(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         sorted: &ClassifiedInstances<'_>,
         made: &RemoteCopies,
         plan: &mut SyncPlan,
@@ -98,7 +98,7 @@ impl LocalCopies {
 /// instance, which reflects the previous list. While the remote edit may expire by itself (`may_end`), the local value
 /// wins unless the instance goes offline. The edit is reapplied afterwards.
 fn propagate_edits(
-    sides: Comparison<'_>,
+    sides: ServiceSyncSnapshot<'_>,
     endpoint: &Endpoint,
     listed: &Registered,
     link: &mut InstanceMerge,
@@ -119,12 +119,16 @@ fn propagate_edits(
         healthy: listed.healthy,
     };
     link.is_edited = may_end;
-    plan.patch(
+    plan.add_local_patches(
         endpoint,
         &sides.here.with_overrides(endpoint, there),
         &wanted.instance,
     );
-    if link.write(sides.now_ms, &wanted.instance, Some(there)).is_some() || has_ended {
-        plan.write(WriteOperation::Edit, WriteTarget::Application, endpoint, &wanted);
+    if link
+        .plan_remote_write(sides.now_ms, &wanted.instance, Some(there))
+        .is_some()
+        || has_ended
+    {
+        plan.add_remote_write(WriteOperation::Edit, WriteTarget::Application, endpoint, &wanted);
     }
 }

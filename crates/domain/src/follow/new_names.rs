@@ -4,7 +4,7 @@
 //! for one new name among 100,000.
 
 /// Maximum number of rows to read for each new name.
-const ROWS_MAX: usize = 40;
+const ROWS_PER_NEW_NAME_MAX: usize = 40;
 
 /// A search for new names. The caller fetches the rows that the search requests.
 #[derive(Debug)]
@@ -46,14 +46,14 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         NewNameSearch {
             known,
             parts: if new > 0 { vec![part] } else { Vec::new() },
-            rows_left: ROWS_MAX * new,
+            rows_left: ROWS_PER_NEW_NAME_MAX * new,
             is_at_end: true,
             found: Vec::new(),
         }
     }
 
     /// Returns the zero-based position of the next row to read; `None` once all new names are found.
-    pub fn position(&self) -> Option<usize> {
+    pub fn next_row_position(&self) -> Option<usize> {
         let part = self.parts.last()?;
         Some(if self.is_at_end {
             part.to - 1
@@ -62,10 +62,10 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         })
     }
 
-    /// Processes the row at [`NewNameSearch::position`]. Returns false if the search failed because the list is unsorted or
+    /// Processes the row at [`NewNameSearch::next_row_position`]. Returns false if the search failed because the list is unsorted or
     /// changed concurrently.
-    pub fn read(&mut self, name: K) -> bool {
-        let (Some(at), Some(part)) = (self.position(), self.parts.pop()) else {
+    pub fn process_row(&mut self, name: K) -> bool {
+        let (Some(at), Some(part)) = (self.next_row_position(), self.parts.pop()) else {
             return false;
         };
         let known_before = self.known.partition_point(|known| **known < name);
@@ -77,7 +77,7 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         if self.is_at_end && is_new {
             self.found.push(name);
             let new_until = part.new_until - 1;
-            self.add(RowRange {
+            self.add_range(RowRange {
                 to: at,
                 new_until,
                 ..part
@@ -92,12 +92,12 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         if new_before < part.new_before || new_after > part.new_until {
             return false;
         }
-        self.add(RowRange {
+        self.add_range(RowRange {
             from: at + 1,
             new_before: new_after,
             ..part
         });
-        self.add(RowRange {
+        self.add_range(RowRange {
             to: at,
             new_until: new_before,
             ..part
@@ -109,11 +109,11 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
     }
 
     /// The new names that the search has found.
-    pub fn found(self) -> Vec<K> {
+    pub fn into_new_names(self) -> Vec<K> {
         self.found
     }
 
-    fn add(&mut self, part: RowRange) {
+    fn add_range(&mut self, part: RowRange) {
         if part.new_until > part.new_before && part.to > part.from {
             self.parts.push(part);
         }
@@ -129,13 +129,13 @@ mod tests {
         let known: Vec<&u32> = known.iter().collect();
         let mut search = NewNameSearch::new(&known, list.len());
         let mut rows = 0;
-        while let Some(position) = search.position() {
+        while let Some(position) = search.next_row_position() {
             rows += 1;
-            if !search.read(list[position]) {
+            if !search.process_row(list[position]) {
                 return None;
             }
         }
-        let mut found = search.found();
+        let mut found = search.into_new_names();
         found.sort_unstable();
         Some((found, rows))
     }

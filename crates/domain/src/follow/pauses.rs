@@ -9,7 +9,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(500);
 /// Returns the pause after a comparison. Listing takes longer with more data, so the pause is `times` the time taken to
 /// list both sides, capped at `most`. Copying time counts towards the pause: after a long copy, the next comparison
 /// starts immediately.
-pub fn pause(listing: Duration, copying: Duration, times: u32, most: Duration) -> Duration {
+pub fn pause_after_comparison(listing: Duration, copying: Duration, times: u32, most: Duration) -> Duration {
     let pause = (listing * times).min(most);
     pause.saturating_sub(copying).max(PAUSE_MIN)
 }
@@ -22,7 +22,7 @@ mod tests {
     fn copy_time_counts_towards_pause() {
         let of = |listing, copying| {
             let (listing, copying) = (Duration::from_secs(listing), Duration::from_secs(copying));
-            pause(listing, copying, 9, Duration::from_secs(60)).as_millis()
+            pause_after_comparison(listing, copying, 9, Duration::from_secs(60)).as_millis()
         };
         assert_eq!(of(0, 0), 500);
         assert_eq!(of(2, 0), 18_000);

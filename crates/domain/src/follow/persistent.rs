@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::instance_merge::{InstanceMerge, WriteAttempt};
-use super::plan::{Comparison, SyncPlan, WriteOperation, WriteTarget, md5, merge_base_from_record};
+use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget, md5, merge_base_from_record};
 use super::{
-    BaseMd5s, LOCAL_ONLY_REASON, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare, is_conflict,
-    mirror,
+    BaseMd5s, LOCAL_ONLY_REASON, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare,
+    compare_read_only, is_conflict,
 };
 use crate::model::Endpoint;
 use crate::naming::Instance;
@@ -17,7 +17,7 @@ use crate::naming::Instance;
 const STALE_LISTING_MS: u64 = 5_000;
 
 #[derive(Clone, Debug, Default)]
-struct PersistentPair {
+struct PersistentInstanceSync {
     link: InstanceMerge,
     /// The sync record in the replicated state. It is stored only after both sides were *observed* to be equal.
     note: Option<SyncRecord>,
@@ -31,10 +31,10 @@ struct PersistentPair {
 
 /// Sync state of the persistent instances of one service.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PersistentPairs(BTreeMap<Endpoint, PersistentPair>);
+pub(super) struct PersistentSyncStates(BTreeMap<Endpoint, PersistentInstanceSync>);
 
-impl PersistentPairs {
-    pub(super) fn compare(&mut self, sides: Comparison<'_>, plan: &mut SyncPlan) {
+impl PersistentSyncStates {
+    pub(super) fn compare(&mut self, sides: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
         let (theirs, ours) = (&sides.there.persistent, &sides.here.persistent);
         let all = theirs.keys().chain(ours.keys()).chain(self.0.keys());
         for endpoint in all.cloned().collect::<BTreeSet<_>>() {
@@ -98,19 +98,29 @@ impl PersistentPairs {
     }
 }
 
-impl PersistentPair {
+impl PersistentInstanceSync {
     /// Decides what to do if the instance is missing on one side.
-    fn step(&self, sides: Comparison<'_>, there: Option<&Registered>, here: Option<&Registered>) -> SyncStep {
+    fn next_sync_step(
+        &self,
+        sides: ServiceSyncSnapshot<'_>,
+        there: Option<&Registered>,
+        here: Option<&Registered>,
+    ) -> SyncStep {
         let known = self.note.and_then(SyncRecord::base_md5s);
         let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
         match sides.rules.is_read_only {
-            true => mirror(theirs, ours, known),
+            true => compare_read_only(theirs, ours, known),
             false => compare(theirs, ours, known, sides.rules.decides),
         }
     }
 
     /// Records a conflict if both sides differ from the sync record and from each other.
-    fn detect_conflict(&mut self, sides: Comparison<'_>, there: Option<&Instance>, here: Option<&Instance>) {
+    fn detect_conflict(
+        &mut self,
+        sides: ServiceSyncSnapshot<'_>,
+        there: Option<&Instance>,
+        here: Option<&Instance>,
+    ) {
         let (theirs, ours, known) = (
             there.map(md5),
             here.map(md5),
@@ -122,25 +132,25 @@ impl PersistentPair {
 
     fn sync_remote_only(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
         there: &Registered,
         plan: &mut SyncPlan,
     ) {
         let is_ours = self.link.unconfirmed_writes().contains(&there.instance);
-        if is_ours || self.step(sides, Some(there), None) == SyncStep::RemoveFrom(Side::Theirs) {
+        if is_ours || self.next_sync_step(sides, Some(there), None) == SyncStep::RemoveFrom(Side::Theirs) {
             plan.removed
                 .push((Side::Theirs, endpoint.clone(), RemovalEffect::LeavesOthers));
             return;
         }
         self.detect_conflict(sides, Some(&there.instance), None);
         self.link = InstanceMerge::new(&there.instance, Vec::new(), false);
-        self.store(sides, endpoint, there.clone(), plan);
+        self.register_locally(sides, endpoint, there.clone(), plan);
     }
 
     fn sync_local_only(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
         here: &Registered,
         plan: &mut SyncPlan,
@@ -150,7 +160,7 @@ impl PersistentPair {
             healthy: here.healthy,
         };
         let is_new = self.deregistered_ms.take().is_some() || !self.link.unconfirmed_writes().is_empty();
-        match self.step(sides, None, Some(&shown)) {
+        match self.next_sync_step(sides, None, Some(&shown)) {
             SyncStep::OnlyHere => plan.refusal = Some(LOCAL_ONLY_REASON),
             SyncStep::RemoveFrom(_) if !is_new => {
                 plan.removed
@@ -161,8 +171,12 @@ impl PersistentPair {
                     self.detect_conflict(sides, None, Some(&shown.instance));
                 }
                 self.link.base.get_or_insert_with(|| Arc::clone(&here.instance));
-                if self.link.write(sides.now_ms, &shown.instance, None).is_some() {
-                    plan.write(
+                if self
+                    .link
+                    .plan_remote_write(sides.now_ms, &shown.instance, None)
+                    .is_some()
+                {
+                    plan.add_remote_write(
                         WriteOperation::Register,
                         WriteTarget::Persistent,
                         endpoint,
@@ -175,7 +189,7 @@ impl PersistentPair {
 
     fn merge(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
         there: &Registered,
         here: &Registered,
@@ -207,9 +221,9 @@ impl PersistentPair {
         }
         if instance != shown || healthy != here.healthy {
             let instance = Arc::clone(&instance);
-            self.store(sides, endpoint, Registered { instance, healthy }, plan);
+            self.register_locally(sides, endpoint, Registered { instance, healthy }, plan);
         }
-        let agreed = BaseMd5s::on(md5(&shown));
+        let agreed = BaseMd5s::with_same_md5(md5(&shown));
         if shown == there.instance
             && (self.has_conflict || self.note.and_then(SyncRecord::base_md5s) != Some(agreed))
         {
@@ -217,12 +231,15 @@ impl PersistentPair {
             plan.notes
                 .push((WriteTarget::Persistent, endpoint.clone(), Some(note)));
         }
-        let Some(attempt) = self.link.write(sides.now_ms, &instance, Some(&there.instance)) else {
+        let Some(attempt) = self
+            .link
+            .plan_remote_write(sides.now_ms, &instance, Some(&there.instance))
+        else {
             return;
         };
         let healthy = there.healthy;
         let wanted = Registered { instance, healthy };
-        plan.write(
+        plan.add_remote_write(
             WriteOperation::Register,
             WriteTarget::Persistent,
             endpoint,
@@ -230,13 +247,19 @@ impl PersistentPair {
         );
         let is_edited = self.link.is_edited || sides.here.overrides.contains_key(endpoint);
         if attempt == WriteAttempt::Again || (rules.keeps_edits && is_edited) {
-            plan.edit(rules, WriteTarget::Persistent, endpoint, &wanted);
+            plan.add_remote_edit(rules, WriteTarget::Persistent, endpoint, &wanted);
         }
     }
 
     /// Registers the instance locally. An earlier local override must not hide its values.
-    fn store(&self, sides: Comparison<'_>, endpoint: &Endpoint, what: Registered, plan: &mut SyncPlan) {
-        plan.patch(
+    fn register_locally(
+        &self,
+        sides: ServiceSyncSnapshot<'_>,
+        endpoint: &Endpoint,
+        what: Registered,
+        plan: &mut SyncPlan,
+    ) {
+        plan.add_local_patches(
             endpoint,
             &sides.here.with_overrides(endpoint, &what.instance),
             &what.instance,

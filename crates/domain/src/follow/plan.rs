@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::instance_merge::changes;
+use super::instance_merge::diff_as_patches;
 use super::{BaseMd5s, Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, LocalInstances, OverridePatch};
@@ -66,7 +66,7 @@ pub struct SyncRules {
 
 /// A snapshot of both sides of a service.
 #[derive(Clone, Copy, Debug)]
-pub struct Comparison<'a> {
+pub struct ServiceSyncSnapshot<'a> {
     /// Monotonic time, in milliseconds.
     pub now_ms: u64,
     /// The service in the remote registry.
@@ -154,7 +154,7 @@ impl SyncPlan {
             }
     }
 
-    pub(super) fn write(
+    pub(super) fn add_remote_write(
         &mut self,
         verb: WriteOperation,
         target: WriteTarget,
@@ -171,7 +171,7 @@ impl SyncPlan {
 
     /// Edits an instance that was just registered. If the registry stores edits separately, the edit omits the
     /// metadata, which would override that of later registrations.
-    pub(super) fn edit(
+    pub(super) fn add_remote_edit(
         &mut self,
         rules: SyncRules,
         target: WriteTarget,
@@ -182,13 +182,13 @@ impl SyncPlan {
         if rules.keeps_edits {
             Arc::make_mut(&mut what.instance).metadata = Default::default();
         }
-        self.write(WriteOperation::Edit, target, endpoint, &what);
+        self.add_remote_write(WriteOperation::Edit, target, endpoint, &what);
     }
 
     /// Plans patches that change a local instance from `shown`, as consumers would see it, to `wanted`.
-    pub(super) fn patch(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
+    pub(super) fn add_local_patches(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
         if shown != wanted {
-            let patches = changes(shown, wanted).into_iter();
+            let patches = diff_as_patches(shown, wanted).into_iter();
             self.patches
                 .extend(patches.map(|patch| (endpoint.clone(), patch)));
         }
@@ -213,7 +213,7 @@ pub(super) fn md5(instance: &Instance) -> Md5 {
 
 /// Returns the sync record for an instance that is identical on both sides.
 pub(super) fn in_sync_record(instance: &Instance) -> SyncRecord {
-    SyncRecord::for_current_task(BaseMd5s::on(md5(instance)), None)
+    SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5(instance)), None)
 }
 
 /// Reconstructs the merge base from the sync record alone, after another node ran the sync. The side that changed since

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use super::instance_merge::{InstanceMerge, WriteAttempt};
 use super::plan::{
-    Comparison, InstanceOrigin, RemoteInstance, SyncPlan, WriteOperation, WriteTarget, in_sync_record,
-    merge_base_from_record,
+    InstanceOrigin, RemoteInstance, ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget,
+    in_sync_record, merge_base_from_record,
 };
 use super::{Registered, SyncRecord};
 use crate::model::Endpoint;
@@ -89,7 +89,7 @@ pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
 }
 
 impl RemoteCopies {
-    pub(super) fn classify<'a>(&self, sides: Comparison<'a>) -> ClassifiedInstances<'a> {
+    pub(super) fn classify<'a>(&self, sides: ServiceSyncSnapshot<'a>) -> ClassifiedInstances<'a> {
         let mut sorted = ClassifiedInstances::default();
         for listed in &sides.there.ephemeral {
             let (endpoint, registered) = (&listed.endpoint, &listed.registered);
@@ -123,7 +123,7 @@ impl RemoteCopies {
 
     pub(super) fn compare(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         sorted: &ClassifiedInstances<'_>,
         plan: &mut SyncPlan,
     ) {
@@ -151,7 +151,7 @@ impl RemoteCopies {
         living.map(|(endpoint, _)| endpoint)
     }
 
-    pub(super) fn content(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
+    pub(super) fn registered_settings(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
         let copy = self.0.get(endpoint).filter(|copy| copy.is_active())?;
         Some(copy.content.as_ref())
     }
@@ -197,7 +197,7 @@ impl RemoteCopy {
 
     /// Whether the metadata of the synced instance was replaced, which Nacos 1 and r-nacos allow. An application that
     /// registered in its place would have the same metadata as it has locally.
-    fn has_lost_marker(&self, sides: Comparison<'_>, listed: &RemoteInstance) -> bool {
+    fn has_lost_marker(&self, sides: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
         let theirs = without_heartbeat_settings(&listed.registered.instance);
         let differs =
             |known: &Registered| without_heartbeat_settings(&known.instance).metadata != theirs.metadata;
@@ -211,7 +211,7 @@ impl RemoteCopy {
 
     /// Starts syncing a new instance. A remote list may still show the previous synced instance, and an edit by this
     /// cluster may outlive that instance.
-    fn begin(&mut self, now_ms: u64, registered: &Registered) {
+    fn start_sync(&mut self, now_ms: u64, registered: &Registered) {
         let has_just_ended = self
             .ended_ms
             .take()
@@ -227,7 +227,7 @@ impl RemoteCopy {
     /// Registers the synced instance in the remote registry and propagates changes in both directions.
     fn sync_copy(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
         registered: &Registered,
         listed: Option<&Registered>,
@@ -237,7 +237,7 @@ impl RemoteCopy {
         let is_overridden = sides.here.overrides.contains_key(endpoint);
         let mut there = listed.map(|listed| without_heartbeat_settings(&listed.instance));
         if self.ended_ms.is_some() || (self.note.is_none() && self.content.is_none()) {
-            self.begin(sides.now_ms, registered);
+            self.start_sync(sides.now_ms, registered);
             there = None;
         } else if let (None, Some(note)) = (&self.link.base, self.note) {
             let base = there
@@ -252,7 +252,7 @@ impl RemoteCopy {
             },
             healthy: registered.healthy,
         };
-        plan.patch(endpoint, &here, &wanted.instance);
+        plan.add_local_patches(endpoint, &here, &wanted.instance);
         if self.note.is_none() || (there.as_ref() == Some(&here) && self.note != Some(in_sync_record(&here)))
         {
             plan.notes
@@ -262,7 +262,9 @@ impl RemoteCopy {
         let has_beat_times = self.listed.is_none()
             && listed.map(|listed| &listed.instance) != there.as_ref()
             && there.is_some();
-        let attempt = self.link.write(sides.now_ms, &wanted.instance, there.as_ref());
+        let attempt = self
+            .link
+            .plan_remote_write(sides.now_ms, &wanted.instance, there.as_ref());
         let attempt = if has_beat_times {
             Some(WriteAttempt::Again)
         } else {
@@ -270,7 +272,7 @@ impl RemoteCopy {
         };
         let health = self.content.replace(wanted.clone()).map(|before| before.healthy);
         if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
-            plan.write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
+            plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
         // An edit replaces the previous edit, which is known only from a list. So a newly synced instance is edited
         // only if it might receive traffic.
@@ -290,12 +292,12 @@ impl RemoteCopy {
         };
         if is_edit {
             self.link.is_edited = true;
-            plan.edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
+            plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
         // The edit must exist before its sync marker is removed. Otherwise Nacos would create an edit that enables the
         // instance.
         if sides.rules.keeps_edits && wanted.instance != here {
-            plan.write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
+            plan.add_remote_write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
         }
         self.listed = there.or(self.listed.take());
     }
@@ -303,7 +305,7 @@ impl RemoteCopy {
     /// Removes the synced instance from the remote registry. Returns whether the instance must still be tracked.
     fn remove_copy(
         &mut self,
-        sides: Comparison<'_>,
+        sides: ServiceSyncSnapshot<'_>,
         sorted: &ClassifiedInstances<'_>,
         endpoint: &Endpoint,
         plan: &mut SyncPlan,
@@ -328,14 +330,14 @@ impl RemoteCopy {
             instance: Arc::default(),
             healthy: true,
         });
-        plan.write(WriteOperation::Deregister, WriteTarget::Copy, endpoint, &last);
+        plan.add_remote_write(WriteOperation::Deregister, WriteTarget::Copy, endpoint, &last);
         if sides.rules.keeps_edits && self.link.is_edited && (listed.is_some() || self.listed.is_some()) {
             // The remote edit outlives the synced instance. The edit must keep neither the sync marker nor the disabled
             // state from the application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
             last.instance = sides.here.with_overrides(endpoint, &last.instance);
-            plan.edit(sides.rules, WriteTarget::Copy, endpoint, &last);
-            self.link.write(sides.now_ms, &last.instance, None);
+            plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &last);
+            self.link.plan_remote_write(sides.now_ms, &last.instance, None);
         }
         true
     }

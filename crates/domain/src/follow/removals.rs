@@ -78,7 +78,7 @@ impl<K> Default for RemovalGuard<K> {
 
 impl<K: Ord + Clone> RemovalGuard<K> {
     /// Returns the entries whose removal waits for another list or for confirmation.
-    pub fn waiting(&self) -> impl Iterator<Item = &K> {
+    pub fn pending_removals(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
     }
 
@@ -87,7 +87,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
     ///
     /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
     /// pending, and `missing` must still contain them.
-    pub fn decide(
+    pub fn decide_removals(
         &mut self,
         now_ms: u64,
         mut missing: Vec<(K, RemovalEffect)>,
@@ -148,22 +148,22 @@ mod tests {
 
     use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced, Witnessed};
 
-    fn missing(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
+    fn missing_entries(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
         range.map(|thing| (thing, effect)).collect()
     }
 
-    fn counts(judged: &RemovalDecision<u32>) -> (usize, usize, usize) {
+    fn decision_counts(judged: &RemovalDecision<u32>) -> (usize, usize, usize) {
         (judged.remove.len(), judged.waiting, judged.asked)
     }
 
     #[test]
     fn single_removal_is_applied_immediately() {
         let mut removals = RemovalGuard::default();
-        let judged = removals.decide(0, missing(0..1, LeavesOthers), 1, Some(0));
+        let judged = removals.decide_removals(0, missing_entries(0..1, LeavesOthers), 1, Some(0));
         assert_eq!(judged.remove, [0]);
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..10, LeavesOthers), 90, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..10, LeavesOthers), 90, Some(0))),
             (10, 0, 0)
         );
     }
@@ -172,26 +172,44 @@ mod tests {
     fn removal_that_empties_service_waits_30_seconds() {
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.decide(29_999, missing(0..1, EmptiesService), 99, Some(0))),
+            decision_counts(&removals.decide_removals(
+                29_999,
+                missing_entries(0..1, EmptiesService),
+                99,
+                Some(0)
+            )),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.decide(30_000, missing(0..1, EmptiesService), 99, Some(0))),
+            decision_counts(&removals.decide_removals(
+                30_000,
+                missing_entries(0..1, EmptiesService),
+                99,
+                Some(0)
+            )),
             (1, 0, 0)
         );
         // The entry reappears before the delay has passed.
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
-        assert_eq!(counts(&removals.decide(10_000, vec![], 100, Some(0))), (0, 0, 0));
         assert_eq!(
-            counts(&removals.decide(30_000, missing(0..1, EmptiesService), 99, Some(0))),
+            decision_counts(&removals.decide_removals(10_000, vec![], 100, Some(0))),
+            (0, 0, 0)
+        );
+        assert_eq!(
+            decision_counts(&removals.decide_removals(
+                30_000,
+                missing_entries(0..1, EmptiesService),
+                99,
+                Some(0)
+            )),
             (0, 1, 0)
         );
     }
@@ -200,17 +218,34 @@ mod tests {
     fn deferred_removal_requires_complete_list() {
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..1, EmptiesService), 99, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.decide(31_000, missing(0..1, EmptiesService), 99, None)),
+            decision_counts(&removals.decide_removals(
+                31_000,
+                missing_entries(0..1, EmptiesService),
+                99,
+                None
+            )),
             (0, 1, 0)
         );
-        let one_more = [missing(0..1, EmptiesService), missing(1..2, LeavesOthers)].concat();
-        assert_eq!(counts(&removals.decide(32_000, one_more, 98, None)), (1, 1, 0));
+        let one_more = [
+            missing_entries(0..1, EmptiesService),
+            missing_entries(1..2, LeavesOthers),
+        ]
+        .concat();
         assert_eq!(
-            counts(&removals.decide(33_000, missing(0..1, EmptiesService), 98, Some(0))),
+            decision_counts(&removals.decide_removals(32_000, one_more, 98, None)),
+            (1, 1, 0)
+        );
+        assert_eq!(
+            decision_counts(&removals.decide_removals(
+                33_000,
+                missing_entries(0..1, EmptiesService),
+                98,
+                Some(0)
+            )),
             (1, 0, 0)
         );
     }
@@ -219,19 +254,34 @@ mod tests {
     fn removals_above_ten_percent_per_minute_are_deferred() {
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..10, LeavesOthers), 90, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..10, LeavesOthers), 90, Some(0))),
             (10, 0, 0)
         );
         assert_eq!(
-            counts(&removals.decide(1_000, missing(10..11, LeavesOthers), 89, Some(0))),
+            decision_counts(&removals.decide_removals(
+                1_000,
+                missing_entries(10..11, LeavesOthers),
+                89,
+                Some(0)
+            )),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.decide(31_000, missing(10..11, LeavesOthers), 89, Some(0))),
+            decision_counts(&removals.decide_removals(
+                31_000,
+                missing_entries(10..11, LeavesOthers),
+                89,
+                Some(0)
+            )),
             (1, 0, 0)
         );
         assert_eq!(
-            counts(&removals.decide(92_000, missing(11..15, LeavesOthers), 85, Some(0))),
+            decision_counts(&removals.decide_removals(
+                92_000,
+                missing_entries(11..15, LeavesOthers),
+                85,
+                Some(0)
+            )),
             (4, 0, 0)
         );
     }
@@ -239,18 +289,30 @@ mod tests {
     #[test]
     fn last_applications_can_migrate_to_new_addresses() {
         let mut removals = RemovalGuard::default();
-        let last = || missing(0..5, Replaced);
-        assert_eq!(counts(&removals.decide(0, last(), 0, Some(0))), (0, 5, 0));
-        assert_eq!(counts(&removals.decide(30_000, last(), 0, Some(0))), (5, 0, 0));
+        let last = || missing_entries(0..5, Replaced);
+        assert_eq!(
+            decision_counts(&removals.decide_removals(0, last(), 0, Some(0))),
+            (0, 5, 0)
+        );
+        assert_eq!(
+            decision_counts(&removals.decide_removals(30_000, last(), 0, Some(0))),
+            (5, 0, 0)
+        );
         // Entries without replacements still require confirmation, and do not delay the others.
         let mut removals = RemovalGuard::default();
-        let both = || [last(), missing(5..8, LeavesOthers)].concat();
-        assert_eq!(counts(&removals.decide(0, both(), 1, Some(0))), (0, 5, 3));
-        assert_eq!(counts(&removals.decide(30_000, both(), 1, Some(0))), (5, 0, 3));
+        let both = || [last(), missing_entries(5..8, LeavesOthers)].concat();
+        assert_eq!(
+            decision_counts(&removals.decide_removals(0, both(), 1, Some(0))),
+            (0, 5, 3)
+        );
+        assert_eq!(
+            decision_counts(&removals.decide_removals(30_000, both(), 1, Some(0))),
+            (5, 0, 3)
+        );
         // A single removal among many entries is still applied immediately.
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..1, Replaced), 20, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..1, Replaced), 20, Some(0))),
             (1, 0, 0)
         );
     }
@@ -259,8 +321,8 @@ mod tests {
     fn observed_removals_wait_only_in_bulk() {
         let mut removals = RemovalGuard::default();
         for (gone, kept, expected) in [(10, 0, (10, 0, 0)), (30, 30, (30, 0, 0)), (11, 10, (0, 0, 11))] {
-            let judged = removals.decide(0, missing(0..gone, Witnessed), kept, None);
-            assert_eq!(counts(&judged), expected);
+            let judged = removals.decide_removals(0, missing_entries(0..gone, Witnessed), kept, None);
+            assert_eq!(decision_counts(&judged), expected);
         }
     }
 
@@ -269,23 +331,33 @@ mod tests {
         let mut removals = RemovalGuard::default();
         for now_ms in [0, 40_000, 3_600_000] {
             assert_eq!(
-                counts(&removals.decide(now_ms, missing(0..51, LeavesOthers), 49, Some(0))),
+                decision_counts(&removals.decide_removals(
+                    now_ms,
+                    missing_entries(0..51, LeavesOthers),
+                    49,
+                    Some(0)
+                )),
                 (0, 0, 51)
             );
         }
         // The additional missing entry was not confirmed.
-        let judged = removals.decide(3_600_001, missing(0..52, LeavesOthers), 48, Some(51));
-        assert_eq!(counts(&judged), (0, 0, 52));
-        let judged = removals.decide(3_600_002, missing(0..51, LeavesOthers), 49, Some(51));
-        assert_eq!(counts(&judged), (51, 0, 0));
+        let judged = removals.decide_removals(3_600_001, missing_entries(0..52, LeavesOthers), 48, Some(51));
+        assert_eq!(decision_counts(&judged), (0, 0, 52));
+        let judged = removals.decide_removals(3_600_002, missing_entries(0..51, LeavesOthers), 49, Some(51));
+        assert_eq!(decision_counts(&judged), (51, 0, 0));
         // Most entries reappeared without intervention.
         let mut removals = RemovalGuard::default();
         assert_eq!(
-            counts(&removals.decide(0, missing(0..51, LeavesOthers), 49, Some(0))),
+            decision_counts(&removals.decide_removals(0, missing_entries(0..51, LeavesOthers), 49, Some(0))),
             (0, 0, 51)
         );
         assert_eq!(
-            counts(&removals.decide(60_000, missing(0..20, LeavesOthers), 80, Some(0))),
+            decision_counts(&removals.decide_removals(
+                60_000,
+                missing_entries(0..20, LeavesOthers),
+                80,
+                Some(0)
+            )),
             (20, 0, 0)
         );
     }

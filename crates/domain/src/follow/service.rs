@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::local_copies::LocalCopies;
-use super::persistent::PersistentPairs;
-use super::plan::{Comparison, SyncPlan, WriteTarget};
+use super::persistent::PersistentSyncStates;
+use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteTarget};
 use super::remote_copies::RemoteCopies;
 use super::{Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::Endpoint;
 
 /// Reason reported for a service that is not synced because its instance types differ.
-const MIXED_INSTANCE_TYPES: &str =
+const MIXED_INSTANCE_TYPES_REASON: &str =
     "the service has persistent instances in one registry and ephemeral instances in the other";
 
 /// The sync state of one service. Only its sync records survive a leader change.
@@ -18,7 +18,7 @@ const MIXED_INSTANCE_TYPES: &str =
 pub struct ServiceSyncState {
     there: RemoteCopies,
     here: LocalCopies,
-    persistent: PersistentPairs,
+    persistent: PersistentSyncStates,
     /// The session in which the service was last read.
     contact: Option<u64>,
     /// Instances that were missing remotely when that session began. They may have been lost in a restart.
@@ -30,13 +30,13 @@ pub struct ServiceSyncState {
 impl ServiceSyncState {
     /// Compares both sides. The returned plan is assumed to be attempted; actions that have no visible effect are
     /// planned again after a delay.
-    pub fn compare(&mut self, sides: Comparison<'_>) -> SyncPlan {
+    pub fn compare(&mut self, sides: ServiceSyncSnapshot<'_>) -> SyncPlan {
         let (there, here) = (sides.there, sides.here);
         let mut plan = SyncPlan::default();
         let is_mixed = (!there.ephemeral.is_empty() && !here.persistent.is_empty())
             || (!there.persistent.is_empty() && !here.clients.is_empty());
         if is_mixed {
-            plan.refusal = Some(MIXED_INSTANCE_TYPES);
+            plan.refusal = Some(MIXED_INSTANCE_TYPES_REASON);
             return plan;
         }
         let sorted = self.there.classify(sides);
@@ -95,7 +95,7 @@ impl ServiceSyncState {
     /// Returns the settings of an instance that was copied to the remote registry: `None` if it was removed,
     /// `Some(None)` if it has not been compared yet.
     pub fn remote_copy(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
-        self.there.content(endpoint)
+        self.there.registered_settings(endpoint)
     }
 
     /// Whether the service must be compared again, even if nothing changes.

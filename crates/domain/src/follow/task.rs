@@ -1,10 +1,10 @@
 //! The sync task and its records in the replicated state, which let any node resume the sync.
 
-use super::{BaseMd5s, Registered, RegistryId, Side, SyncStep, compare, mirror};
+use super::{BaseMd5s, Registered, RegistryId, Side, SyncStep, compare, compare_read_only};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_credentials};
 
 /// Maximum length in bytes of each string in a task, and of a report.
-pub const TEXT_BYTES_MAX: usize = 64 << 10;
+pub const SYNC_STRING_BYTES_MAX: usize = 64 << 10;
 
 /// A sync task: the remote registry and the sync options.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub struct SyncTask {
 
 impl SyncTask {
     /// Whether the task syncs a namespace.
-    pub fn covers(&self, namespace: &NamespaceId) -> bool {
+    pub fn includes_namespace(&self, namespace: &NamespaceId) -> bool {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
@@ -45,13 +45,13 @@ impl SyncTask {
     /// namespaces.
     pub fn uses_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
         let registry = note.registry();
-        registry == RegistryId::FOLLOWED
-            || (self.bases.contains(&registry) && self.covers(&about.namespace_id()))
+        registry == RegistryId::CURRENT_SYNC_TASK
+            || (self.bases.contains(&registry) && self.includes_namespace(&about.namespace_id()))
     }
 
     /// The ID under which the sync records of this task are kept after it ends.
     pub fn registry_id(&self) -> RegistryId {
-        let ids: Vec<_> = self.urls().map(RegistryId::of).collect();
+        let ids: Vec<_> = self.urls().map(RegistryId::from_address).collect();
         let known = ids.iter().find(|id| self.bases.contains(id));
         known.or(ids.first()).copied().unwrap_or_default()
     }
@@ -75,19 +75,24 @@ impl SyncTask {
     }
 
     /// Whether the task requires feature level 4, which version 0.3 does not support.
-    pub fn requires_level_4(&self) -> bool {
+    pub fn requires_feature_level_4(&self) -> bool {
         self.decrypts || self.url.contains(',')
     }
 
     /// Whether the configs and persistent instances of a namespace can be changed only in the remote registry.
     pub fn is_remote_owned(&self, namespace: &NamespaceId) -> bool {
-        self.is_read_only && self.covers(namespace)
+        self.is_read_only && self.includes_namespace(namespace)
     }
 
-    /// Returns the sync action for a config or a persistent instance; see [`compare`] and [`mirror`].
-    pub fn step(&self, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> SyncStep {
+    /// Returns the sync action for a config or a persistent instance; see [`compare`] and [`compare_read_only`].
+    pub fn next_sync_step(
+        &self,
+        theirs: Option<Md5>,
+        ours: Option<Md5>,
+        agreed: Option<BaseMd5s>,
+    ) -> SyncStep {
         match self.is_read_only {
-            true => mirror(theirs, ours, agreed),
+            true => compare_read_only(theirs, ours, agreed),
             false => compare(theirs, ours, agreed, self.decides),
         }
     }
@@ -97,10 +102,10 @@ impl SyncTask {
     ///
     /// # Errors
     /// `next` targets another registry, which does not have the instances synced so far, or uses a different sync mode.
-    pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), FollowRejection> {
+    pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), SyncEditRejection> {
         match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
             true => Ok(()),
-            false => Err(FollowRejection::Busy),
+            false => Err(SyncEditRejection::Busy),
         }
     }
 }
@@ -143,7 +148,7 @@ impl SyncPhase {
 }
 
 /// The sync progress as JSON. It is opaque to the state machine.
-pub type Report = Box<str>;
+pub type SyncProgressJson = Box<str>;
 
 /// The key of a sync record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -188,7 +193,7 @@ pub enum SyncRecord {
 impl SyncRecord {
     /// Creates the record of the current sync task for an entry that is in sync.
     pub fn for_current_task(agreed: BaseMd5s, lost: Option<Md5>) -> SyncRecord {
-        let registry = RegistryId::FOLLOWED;
+        let registry = RegistryId::CURRENT_SYNC_TASK;
         SyncRecord::Agreed {
             agreed,
             lost,
@@ -197,7 +202,7 @@ impl SyncRecord {
     }
 
     /// Creates the sync base record for a registry that is not being synced.
-    pub fn base(agreed: BaseMd5s, registry: RegistryId) -> SyncRecord {
+    pub fn from_sync_base(agreed: BaseMd5s, registry: RegistryId) -> SyncRecord {
         SyncRecord::Agreed {
             agreed,
             lost: None,
@@ -217,14 +222,14 @@ impl SyncRecord {
     pub fn registry(self) -> RegistryId {
         match self {
             SyncRecord::Agreed { registry, .. } => registry,
-            SyncRecord::Made => RegistryId::FOLLOWED,
+            SyncRecord::Made => RegistryId::CURRENT_SYNC_TASK,
         }
     }
 
     /// Returns the record that replaces `before`. A conflict stays recorded across later changes until an operator has
     /// reviewed it.
     #[must_use]
-    pub fn with_conflict_from(self, before: Option<SyncRecord>) -> SyncRecord {
+    pub fn preserve_conflict(self, before: Option<SyncRecord>) -> SyncRecord {
         match (self, before) {
             (
                 SyncRecord::Agreed {
@@ -251,22 +256,22 @@ pub enum SyncEdit {
     /// Registers, updates or removes local copies of remote instances. The size limit is that of a naming command.
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
     /// Reports the sync progress.
-    Report(Report),
+    Report(SyncProgressJson),
     /// Deletes the task. No synced instances may remain, and below feature level 5 no sync records either.
     End,
 }
 
 impl SyncEdit {
     /// Whether the change requires feature level 4, which version 0.3 does not support.
-    pub fn requires_level_4(&self) -> bool {
-        matches!(self, SyncEdit::Begin(task) if task.requires_level_4())
+    pub fn requires_feature_level_4(&self) -> bool {
+        matches!(self, SyncEdit::Begin(task) if task.requires_feature_level_4())
     }
 
     /// Whether the change affects the sync base, which version 0.4 does not support.
-    pub fn requires_level_5(&self) -> bool {
+    pub fn requires_feature_level_5(&self) -> bool {
         let is_base = |(about, note): &(SyncKey, Option<SyncRecord>)| {
             matches!(about, SyncKey::Namespace(_))
-                || note.is_some_and(|note| note.registry() != RegistryId::FOLLOWED)
+                || note.is_some_and(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)
         };
         match self {
             SyncEdit::Begin(task) => !task.bases.is_empty(),
@@ -278,7 +283,7 @@ impl SyncEdit {
 
 /// The reason why a change to the sync task was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum FollowRejection {
+pub enum SyncEditRejection {
     /// Another registry is being synced.
     #[error("this cluster is already syncing with another registry; finish that sync first")]
     Busy,

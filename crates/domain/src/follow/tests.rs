@@ -12,7 +12,7 @@ use crate::naming::{Instance, LocalInstances};
 fn conflict_record_survives_config_change() {
     let md5 = |byte| Md5([byte; 16]);
     let note = |both, lost| SyncRecord::Agreed {
-        registry: super::RegistryId::FOLLOWED,
+        registry: super::RegistryId::CURRENT_SYNC_TASK,
         agreed: BaseMd5s {
             theirs: md5(both),
             ours: md5(both),
@@ -20,16 +20,16 @@ fn conflict_record_survives_config_change() {
         lost,
     };
     let lost = Some(note(1, Some(md5(7))));
-    assert_eq!(note(2, None).with_conflict_from(lost), note(2, Some(md5(7))));
+    assert_eq!(note(2, None).preserve_conflict(lost), note(2, Some(md5(7))));
     assert_eq!(
-        note(2, Some(md5(8))).with_conflict_from(lost),
+        note(2, Some(md5(8))).preserve_conflict(lost),
         note(2, Some(md5(8)))
     );
     assert_eq!(
-        note(2, None).with_conflict_from(Some(note(1, None))),
+        note(2, None).preserve_conflict(Some(note(1, None))),
         note(2, None)
     );
-    assert_eq!(note(2, None).with_conflict_from(None), note(2, None));
+    assert_eq!(note(2, None).preserve_conflict(None), note(2, None));
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn task_update_cannot_change_registry() {
     let other = task("http://10.0.0.2:8848", Side::Theirs);
     assert_eq!(
         before.check_replacement(&other, false),
-        Err(FollowRejection::Busy)
+        Err(SyncEditRejection::Busy)
     );
     assert_eq!(before.check_replacement(&other, true), Ok(()));
 }
@@ -56,9 +56,13 @@ fn task_update_cannot_change_registry() {
 fn task_covers_all_or_listed_namespaces() {
     let (dev, shop) = (NamespaceId::new("dev"), NamespaceId::new("shop"));
     let mut task = SyncTask::default();
-    assert!(task.covers(&dev) && task.covers(&NamespaceId::default()));
+    assert!(task.includes_namespace(&dev) && task.includes_namespace(&NamespaceId::default()));
     task.namespaces.push(shop.clone());
-    assert!(task.covers(&shop) && !task.covers(&dev) && !task.covers(&NamespaceId::default()));
+    assert!(
+        task.includes_namespace(&shop)
+            && !task.includes_namespace(&dev)
+            && !task.includes_namespace(&NamespaceId::default())
+    );
 }
 
 fn endpoint() -> Endpoint {
@@ -73,7 +77,7 @@ fn registered(healthy: bool, metadata: &[(&str, &str)]) -> Registered {
     Registered { instance, healthy }
 }
 
-fn listing(made: InstanceOrigin, registered: Registered) -> RemoteService {
+fn remote_service(made: InstanceOrigin, registered: Registered) -> RemoteService {
     let endpoint = endpoint();
     RemoteService {
         ephemeral: vec![RemoteInstance {
@@ -85,8 +89,8 @@ fn listing(made: InstanceOrigin, registered: Registered) -> RemoteService {
     }
 }
 
-fn plan(memory: &mut ServiceSyncState, there: &RemoteService, here: &LocalInstances) -> SyncPlan {
-    memory.compare(Comparison {
+fn compute_plan(memory: &mut ServiceSyncState, there: &RemoteService, here: &LocalInstances) -> SyncPlan {
+    memory.compare(ServiceSyncSnapshot {
         now_ms: 1,
         there,
         here,
@@ -99,9 +103,9 @@ fn plan(memory: &mut ServiceSyncState, there: &RemoteService, here: &LocalInstan
 }
 
 #[test]
-fn copies_from_other_clusters_are_ignored() {
-    let there = listing(InstanceOrigin::ByAnother, registered(true, &[]));
-    let plan = plan(
+fn instances_synced_by_other_clusters_are_ignored() {
+    let there = remote_service(InstanceOrigin::ByAnother, registered(true, &[]));
+    let plan = compute_plan(
         &mut ServiceSyncState::default(),
         &there,
         &LocalInstances::default(),
@@ -110,9 +114,9 @@ fn copies_from_other_clusters_are_ignored() {
 }
 
 #[test]
-fn marker_alone_does_not_identify_copy() {
-    let there = listing(InstanceOrigin::ByUs, registered(true, &[]));
-    let plan = plan(
+fn marker_alone_does_not_identify_synced_instance() {
+    let there = remote_service(InstanceOrigin::ByUs, registered(true, &[]));
+    let plan = compute_plan(
         &mut ServiceSyncState::default(),
         &there,
         &LocalInstances::default(),
@@ -121,12 +125,12 @@ fn marker_alone_does_not_identify_copy() {
 }
 
 #[test]
-fn copy_replaces_stale_instance_and_omits_heartbeat_settings() {
-    let there = listing(InstanceOrigin::ByApplication, registered(false, &[]));
+fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
+    let there = remote_service(InstanceOrigin::ByApplication, registered(false, &[]));
     let mut here = LocalInstances::default();
     let metadata = [("preserved.ip.delete.timeout", "3000"), ("zone", "a")];
     here.clients.insert(endpoint(), registered(true, &metadata));
-    let writes = plan(&mut ServiceSyncState::default(), &there, &here).writes;
+    let writes = compute_plan(&mut ServiceSyncState::default(), &there, &here).writes;
     let writes: Vec<_> = writes.into_iter().map(|it| (it.verb, it.registered)).collect();
     assert_eq!(
         writes,
@@ -140,7 +144,7 @@ fn persistent_instance_disabled_before_first_sync_stays_disabled() {
     there.persistent.insert(endpoint(), registered(true, &[]));
     here.persistent.insert(endpoint(), registered(true, &[]));
     here.overrides.entry(endpoint()).or_default().enabled = Some(false);
-    let plan = plan(&mut ServiceSyncState::default(), &there, &here);
+    let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
     let writes = plan
         .writes
         .iter()
@@ -157,11 +161,11 @@ fn write_sent_late_does_not_undo_local_deletion() {
     let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
     let mut state = ServiceSyncState::default();
     here.persistent.insert(endpoint(), registered(true, &[]));
-    assert_eq!(plan(&mut state, &there, &here).writes.len(), 1);
+    assert_eq!(compute_plan(&mut state, &there, &here).writes.len(), 1);
     here.persistent.clear();
     state.record_write_sent(60_000, &endpoint());
     let mut compare = |now_ms, there: &RemoteService| {
-        state.compare(Comparison {
+        state.compare(ServiceSyncSnapshot {
             now_ms,
             there,
             here: &here,
@@ -185,7 +189,7 @@ fn remote_health_change_of_persistent_instance_is_copied() {
     let mut stored = |theirs, ours| {
         there.persistent.insert(endpoint(), registered(theirs, &[]));
         here.persistent.insert(endpoint(), registered(ours, &[]));
-        let stored = plan(&mut memory, &there, &here).stored;
+        let stored = compute_plan(&mut memory, &there, &here).stored;
         stored.first().map(|(_, stored)| stored.healthy)
     };
     assert_eq!(stored(false, true), Some(false));

@@ -83,7 +83,7 @@ pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agree
 
 /// Compares both sides when this cluster is a read-only mirror: the remote registry is never written to, and local
 /// changes are reverted. Entries that were never copied are not removed.
-pub fn mirror(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> SyncStep {
+pub fn compare_read_only(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> SyncStep {
     match compare(theirs, ours, agreed, Side::Theirs) {
         SyncStep::CopyTo(Side::Theirs) if theirs.is_some() => SyncStep::Settle(Side::Theirs),
         SyncStep::CopyTo(Side::Theirs) => SyncStep::OnlyHere,
@@ -96,9 +96,9 @@ pub fn mirror(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) 
 mod tests {
     use super::*;
 
-    const A: Option<Md5> = Some(Md5([1; 16]));
-    const B: Option<Md5> = Some(Md5([2; 16]));
-    const C: Option<Md5> = Some(Md5([3; 16]));
+    const MD5_A: Option<Md5> = Some(Md5([1; 16]));
+    const MD5_B: Option<Md5> = Some(Md5([2; 16]));
+    const MD5_C: Option<Md5> = Some(Md5([3; 16]));
 
     fn base_md5s(theirs: Option<Md5>, ours: Option<Md5>) -> Option<BaseMd5s> {
         let (theirs, ours) = theirs.zip(ours)?;
@@ -108,40 +108,58 @@ mod tests {
     #[test]
     fn changed_side_is_copied() {
         let of = |theirs, ours, known| compare(theirs, ours, known, Side::Theirs);
-        assert_eq!(of(A, None, None), SyncStep::CopyTo(Side::Ours));
-        assert_eq!(of(None, A, None), SyncStep::CopyTo(Side::Theirs));
-        assert_eq!(of(B, A, base_md5s(A, A)), SyncStep::CopyTo(Side::Ours));
-        assert_eq!(of(A, B, base_md5s(A, A)), SyncStep::CopyTo(Side::Theirs));
-        assert_eq!(of(None, A, base_md5s(A, A)), SyncStep::RemoveFrom(Side::Ours));
-        assert_eq!(of(A, None, base_md5s(A, A)), SyncStep::RemoveFrom(Side::Theirs));
+        assert_eq!(of(MD5_A, None, None), SyncStep::CopyTo(Side::Ours));
+        assert_eq!(of(None, MD5_A, None), SyncStep::CopyTo(Side::Theirs));
+        assert_eq!(
+            of(MD5_B, MD5_A, base_md5s(MD5_A, MD5_A)),
+            SyncStep::CopyTo(Side::Ours)
+        );
+        assert_eq!(
+            of(MD5_A, MD5_B, base_md5s(MD5_A, MD5_A)),
+            SyncStep::CopyTo(Side::Theirs)
+        );
+        assert_eq!(
+            of(None, MD5_A, base_md5s(MD5_A, MD5_A)),
+            SyncStep::RemoveFrom(Side::Ours)
+        );
+        assert_eq!(
+            of(MD5_A, None, base_md5s(MD5_A, MD5_A)),
+            SyncStep::RemoveFrom(Side::Theirs)
+        );
     }
 
     #[test]
     fn equal_sides_are_recorded_once() {
         let of = |theirs, ours, known| compare(theirs, ours, known, Side::Theirs);
-        let both = base_md5s(A, A).expect("both are there");
-        assert_eq!(of(A, A, None), SyncStep::Agree(both));
-        assert_eq!(of(A, A, base_md5s(B, B)), SyncStep::Agree(both));
-        assert_eq!(of(A, A, base_md5s(A, A)), SyncStep::Nothing);
+        let both = base_md5s(MD5_A, MD5_A).expect("both are there");
+        assert_eq!(of(MD5_A, MD5_A, None), SyncStep::Agree(both));
+        assert_eq!(of(MD5_A, MD5_A, base_md5s(MD5_B, MD5_B)), SyncStep::Agree(both));
+        assert_eq!(of(MD5_A, MD5_A, base_md5s(MD5_A, MD5_A)), SyncStep::Nothing);
         assert_eq!(of(None, None, None), SyncStep::Nothing);
-        assert_eq!(of(None, None, base_md5s(A, A)), SyncStep::Forget);
+        assert_eq!(of(None, None, base_md5s(MD5_A, MD5_A)), SyncStep::Forget);
         // A server that computes a different MD5 for the same content.
-        assert_eq!(of(B, A, base_md5s(B, A)), SyncStep::Nothing);
-        assert_eq!(of(C, A, base_md5s(B, A)), SyncStep::CopyTo(Side::Ours));
+        assert_eq!(of(MD5_B, MD5_A, base_md5s(MD5_B, MD5_A)), SyncStep::Nothing);
+        assert_eq!(
+            of(MD5_C, MD5_A, base_md5s(MD5_B, MD5_A)),
+            SyncStep::CopyTo(Side::Ours)
+        );
     }
 
     #[test]
     fn preferred_side_wins_conflict() {
         for decides in [Side::Theirs, Side::Ours] {
-            assert_eq!(compare(A, B, None, decides), SyncStep::Settle(decides));
-            assert_eq!(compare(A, B, base_md5s(C, C), decides), SyncStep::Settle(decides));
+            assert_eq!(compare(MD5_A, MD5_B, None, decides), SyncStep::Settle(decides));
+            assert_eq!(
+                compare(MD5_A, MD5_B, base_md5s(MD5_C, MD5_C), decides),
+                SyncStep::Settle(decides)
+            );
             // A change wins over a removal on either side.
             assert_eq!(
-                compare(None, B, base_md5s(C, C), decides),
+                compare(None, MD5_B, base_md5s(MD5_C, MD5_C), decides),
                 SyncStep::CopyTo(Side::Theirs)
             );
             assert_eq!(
-                compare(B, None, base_md5s(C, C), decides),
+                compare(MD5_B, None, base_md5s(MD5_C, MD5_C), decides),
                 SyncStep::CopyTo(Side::Ours)
             );
         }
@@ -152,17 +170,21 @@ mod tests {
         let of = |theirs, ours, known| {
             is_conflict(compare(theirs, ours, known, Side::Theirs), theirs, ours, known)
         };
-        assert!(of(A, B, base_md5s(C, C)) && of(A, None, base_md5s(C, C)) && of(None, B, base_md5s(C, C)));
-        assert!(!of(A, C, base_md5s(C, C)) && !of(None, C, base_md5s(C, C)));
-        assert!(!of(A, None, None) && !of(None, B, None));
+        assert!(
+            of(MD5_A, MD5_B, base_md5s(MD5_C, MD5_C))
+                && of(MD5_A, None, base_md5s(MD5_C, MD5_C))
+                && of(None, MD5_B, base_md5s(MD5_C, MD5_C))
+        );
+        assert!(!of(MD5_A, MD5_C, base_md5s(MD5_C, MD5_C)) && !of(None, MD5_C, base_md5s(MD5_C, MD5_C)));
+        assert!(!of(MD5_A, None, None) && !of(None, MD5_B, None));
     }
 
     #[test]
     fn read_only_mirror_never_writes_to_remote() {
-        for theirs in [None, A, B] {
-            for ours in [None, A, B, C] {
-                for known in [None, base_md5s(A, A), base_md5s(B, A)] {
-                    let step = mirror(theirs, ours, known);
+        for theirs in [None, MD5_A, MD5_B] {
+            for ours in [None, MD5_A, MD5_B, MD5_C] {
+                for known in [None, base_md5s(MD5_A, MD5_A), base_md5s(MD5_B, MD5_A)] {
+                    let step = compare_read_only(theirs, ours, known);
                     let writes_there = matches!(
                         step,
                         SyncStep::CopyTo(Side::Theirs)
@@ -173,10 +195,22 @@ mod tests {
                 }
             }
         }
-        assert_eq!(mirror(A, B, base_md5s(A, A)), SyncStep::Settle(Side::Theirs));
-        assert_eq!(mirror(A, None, base_md5s(A, A)), SyncStep::CopyTo(Side::Ours));
-        assert_eq!(mirror(None, A, base_md5s(A, A)), SyncStep::RemoveFrom(Side::Ours));
-        assert_eq!(mirror(None, A, None), SyncStep::OnlyHere);
-        assert_eq!(mirror(None, B, base_md5s(A, A)), SyncStep::OnlyHere);
+        assert_eq!(
+            compare_read_only(MD5_A, MD5_B, base_md5s(MD5_A, MD5_A)),
+            SyncStep::Settle(Side::Theirs)
+        );
+        assert_eq!(
+            compare_read_only(MD5_A, None, base_md5s(MD5_A, MD5_A)),
+            SyncStep::CopyTo(Side::Ours)
+        );
+        assert_eq!(
+            compare_read_only(None, MD5_A, base_md5s(MD5_A, MD5_A)),
+            SyncStep::RemoveFrom(Side::Ours)
+        );
+        assert_eq!(compare_read_only(None, MD5_A, None), SyncStep::OnlyHere);
+        assert_eq!(
+            compare_read_only(None, MD5_B, base_md5s(MD5_A, MD5_A)),
+            SyncStep::OnlyHere
+        );
     }
 }

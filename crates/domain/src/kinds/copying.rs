@@ -8,7 +8,7 @@ use super::StoredKind::{
 
 /// An operation that copies the contents of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Copier {
+pub enum CopyOperation {
     /// `rnacos import`, and the import of the console: from another registry.
     Import,
     /// `rnacos export`: to another registry.
@@ -21,24 +21,24 @@ pub enum Copier {
     Follow,
 }
 
-impl Copier {
+impl CopyOperation {
     /// All copy operations.
-    pub const ALL: [Copier; 5] = [
-        Copier::Import,
-        Copier::Export,
-        Copier::Promote,
-        Copier::Clone,
-        Copier::Follow,
+    pub const ALL: [CopyOperation; 5] = [
+        CopyOperation::Import,
+        CopyOperation::Export,
+        CopyOperation::Promote,
+        CopyOperation::Clone,
+        CopyOperation::Follow,
     ];
 
     /// Returns the command name.
     pub fn name(self) -> &'static str {
         match self {
-            Copier::Import => "import",
-            Copier::Export => "export",
-            Copier::Promote => "promote",
-            Copier::Clone => "clone",
-            Copier::Follow => "follow",
+            CopyOperation::Import => "import",
+            CopyOperation::Export => "export",
+            CopyOperation::Promote => "promote",
+            CopyOperation::Clone => "clone",
+            CopyOperation::Follow => "follow",
         }
     }
 
@@ -74,7 +74,7 @@ pub enum CopyPolicy {
 
 /// The references of an object, and how they are handled when it is copied to another namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reference {
+pub enum ObjectReferences {
     /// The object has no references.
     None,
     /// References by name to objects of this kind in the same namespace. In a copy, they resolve to the new namespace
@@ -90,23 +90,25 @@ pub enum Reference {
 
 impl StoredKind {
     /// Returns how `copier` handles this kind.
-    pub fn copy_policy(self, copier: Copier) -> CopyPolicy {
-        use Copier::{Clone, Export, Import, Promote};
+    pub fn copy_policy(self, copier: CopyOperation) -> CopyPolicy {
+        use CopyOperation::{Clone, Export, Import, Promote};
         use CopyPolicy::{Copied, Internal, Named, OfCluster};
         match (self, copier) {
             (Config | McpServer | Agent, _) => Copied,
-            (Namespace, Import | Export | Copier::Follow) => Copied,
+            (Namespace, Import | Export | CopyOperation::Follow) => Copied,
             (Namespace, Promote | Clone) => Named("the target keeps its own name and description"),
             (Variant, Import | Export) => Copied,
-            (Variant, Promote | Clone | Copier::Follow) => Named("their rules match clients of the source"),
+            (Variant, Promote | Clone | CopyOperation::Follow) => {
+                Named("their rules match clients of the source")
+            }
             (History, Import | Export) => Copied,
-            (History, Promote | Clone | Copier::Follow) => Named("the target keeps its own history"),
-            (Prompt | Skill, Import | Export | Promote | Copier::Follow) => Copied,
+            (History, Promote | Clone | CopyOperation::Follow) => Named("the target keeps its own history"),
+            (Prompt | Skill, Import | Export | Promote | CopyOperation::Follow) => Copied,
             (Prompt | Skill, Clone) => {
                 Named("clone copies only the selected configs; use `rnacos config promote` to copy these")
             }
-            (Service, Import | Export) | (Instance, Import | Export | Copier::Follow) => Copied,
-            (Service, Copier::Follow) => Named("each registry keeps its own"),
+            (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
+            (Service, CopyOperation::Follow) => Named("each registry keeps its own"),
             (Service | Instance, Promote | Clone) => Named("each namespace has its own services"),
             (Override, _) => Named("they apply to the instances of the source; set them again"),
             (Proposal, _) => Named("approvals are valid only in the source; create the proposals again"),
@@ -115,22 +117,22 @@ impl StoredKind {
             (NamespaceSetting, _) => Named("set them on the namespace page of the console"),
             (Quota, _) => Named("they are not enforced; set them again if tools read them"),
             (User | Role | Permission, Import | Export) => Copied,
-            (User | Role | Permission, Promote | Clone | Copier::Follow)
+            (User | Role | Permission, Promote | Clone | CopyOperation::Follow)
             | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => OfCluster,
             (Membership | Session | SigningSecret, _) => Internal,
         }
     }
 
     /// Returns the references that objects of this kind contain.
-    pub fn reference(self) -> Reference {
+    pub fn object_references(self) -> ObjectReferences {
         match self {
-            McpServer => Reference::ServiceWithNamespace,
-            Variant | History | Proposal | ApprovalRule | SyntaxRule => Reference::Beside(Config),
-            Agent | Instance | Override => Reference::Beside(Service),
-            Permission | Webhook | Follow => Reference::Namespaces,
+            McpServer => ObjectReferences::ServiceWithNamespace,
+            Variant | History | Proposal | ApprovalRule | SyntaxRule => ObjectReferences::Beside(Config),
+            Agent | Instance | Override => ObjectReferences::Beside(Service),
+            Permission | Webhook | Follow => ObjectReferences::Namespaces,
             Membership | Session | Namespace | Config | Prompt | Skill | Service | NamespaceSetting
             | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Audit
-            | Lock => Reference::None,
+            | Lock => ObjectReferences::None,
         }
     }
 }

@@ -15,15 +15,15 @@ use crate::model::{Md5, NamespaceId};
 use crate::{namespace, overload, syntax};
 
 /// Name prefix of webhooks and their delivery positions.
-pub const WEBHOOK: &str = "webhook";
+pub const WEBHOOK_PREFIX: &str = "webhook";
 /// Name prefix of syntax rules.
-pub const SYNTAX: &str = "syntax";
+pub const SYNTAX_RULES_PREFIX: &str = "syntax";
 /// Name prefix of namespace settings.
-pub const NAMESPACE: &str = "namespace";
+pub const NAMESPACE_SETTINGS_PREFIX: &str = "namespace";
 /// Name prefix of quotas.
-pub const QUOTA: &str = "quota";
+pub const QUOTA_PREFIX: &str = "quota";
 /// Name prefix of client limits. Without the colon, it would also match the switch `limitedUrlMap`.
-pub const LIMIT: &str = "limit:";
+pub const CLIENT_LIMIT_PREFIX: &str = "limit:";
 
 /// Maximum number of webhooks.
 pub const WEBHOOKS_MAX: u32 = 20;
@@ -43,7 +43,7 @@ impl Document for syntax::Rules {
     type Key = NamespaceId;
 
     fn name(namespace: &NamespaceId) -> String {
-        [SYNTAX, ":", namespace.as_public_str()].concat()
+        [SYNTAX_RULES_PREFIX, ":", namespace.as_public_str()].concat()
     }
 }
 
@@ -51,7 +51,7 @@ impl Document for namespace::Settings {
     type Key = NamespaceId;
 
     fn name(namespace: &NamespaceId) -> String {
-        [NAMESPACE, ":", namespace.as_public_str()].concat()
+        [NAMESPACE_SETTINGS_PREFIX, ":", namespace.as_public_str()].concat()
     }
 }
 
@@ -59,7 +59,7 @@ impl Document for overload::Limit {
     type Key = u32;
 
     fn name(number: &u32) -> String {
-        format!("{LIMIT}{number}")
+        format!("{CLIENT_LIMIT_PREFIX}{number}")
     }
 }
 
@@ -128,24 +128,24 @@ impl Documents {
     /// Names of the documents of a kind.
     pub fn names(&self, kind: StoredKind) -> impl Iterator<Item = &str> {
         let names = self.0.keys().map(|name| &**name);
-        names.filter(move |name| StoredKind::of_switch(name) == kind)
+        names.filter(move |name| StoredKind::from_switch_name(name) == kind)
     }
 
     /// Caches a row of the switches table if it is a document rather than a switch.
     pub(crate) fn set(&mut self, name: &str, text: &str) {
         if text.is_empty() {
             self.0.remove(name);
-        } else if StoredKind::of_switch(name) != StoredKind::Switch {
+        } else if StoredKind::from_switch_name(name) != StoredKind::Switch {
             self.0.insert(name.into(), text.into());
         }
     }
 }
 
 /// The namespace that the document with this name belongs to.
-pub(crate) fn namespace_in(name: &str) -> Option<&str> {
+pub(crate) fn namespace_from_document_name(name: &str) -> Option<&str> {
     match name.split_once(':')? {
-        (SYNTAX | NAMESPACE, namespace) => Some(namespace),
-        (QUOTA, scope) => scope.strip_prefix("namespace:"),
+        (SYNTAX_RULES_PREFIX | NAMESPACE_SETTINGS_PREFIX, namespace) => Some(namespace),
+        (QUOTA_PREFIX, scope) => scope.strip_prefix("namespace:"),
         _ => None,
     }
 }

@@ -1,12 +1,12 @@
 //! Renders the stored kinds as Markdown tables for the manual.
 
 use super::{
-    ApprovalScope, BackupInclusion, Copier, CopyPolicy, CountLimit, SecretPart, StorageLocation, StoredKind,
-    WriteAccess,
+    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, CountLimit, SecretPart, StorageLocation,
+    StoredKind, WriteAccess,
 };
 
 /// Renders a table of where each kind is stored, who may change it, and how backups and copy operations handle it.
-pub fn markdown() -> String {
+pub fn kinds_markdown() -> String {
     let mut text =
         "| kind | tables | changed by | in backups | secret | copied by |\n|---|---|---|---|---|---|\n"
             .to_owned();
@@ -26,11 +26,11 @@ pub fn markdown() -> String {
             SecretPart::Part(part) => part,
             SecretPart::Whole => "entire value",
         };
-        let copiers = Copier::ALL
+        let copiers = CopyOperation::ALL
             .into_iter()
             .filter(|copier| kind.copy_policy(*copier) == CopyPolicy::Copied);
-        let copiers = copiers.map(Copier::name).collect::<Vec<_>>().join(", ");
-        let (name, place) = (kind.name(), place(kind.storage_location()));
+        let copiers = copiers.map(CopyOperation::name).collect::<Vec<_>>().join(", ");
+        let (name, place) = (kind.name(), format_storage_location(kind.storage_location()));
         text += &format!("| {name} | {place} | {writer} | {backups} | {secret} | {copiers} |\n");
     }
     text
@@ -50,7 +50,7 @@ pub fn limits_markdown() -> String {
         } else {
             "no"
         };
-        let (limit, way_out) = match kind.limit() {
+        let (limit, way_out) = match kind.count_limit() {
             CountLimit::Disk => ("disk space".to_owned(), "delete some"),
             CountLimit::Fixed(limit) => (limit.to_owned(), ""),
             CountLimit::Count { max, of, way_out } => (format!("{max} {of}"), way_out),
@@ -63,7 +63,7 @@ pub fn limits_markdown() -> String {
     text
 }
 
-fn place(place: StorageLocation) -> String {
+fn format_storage_location(place: StorageLocation) -> String {
     let numbers = |tables: &[storage::Table]| {
         let numbers: Vec<_> = tables.iter().map(|table| table.0.to_string()).collect();
         numbers.join(", ")

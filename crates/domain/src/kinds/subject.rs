@@ -16,19 +16,19 @@ pub struct AuditSubject<'a> {
 
 impl<'a> AuditSubject<'a> {
     /// Parses the subject from the action and target of a row.
-    pub fn of(action: Action, target: &'a str) -> AuditSubject<'a> {
+    pub fn from_audit_row(action: Action, target: &'a str) -> AuditSubject<'a> {
         use StoredKind as K;
         let mut kinds = K::ALL.iter().copied();
         let kind = match action {
-            Action::SwitchSet => K::of_switch(target),
+            Action::SwitchSet => K::from_switch_name(target),
             _ => kinds
-                .find(|kind| kind.actions().contains(&action))
+                .find(|kind| kind.audit_actions().contains(&action))
                 .unwrap_or(K::Audit),
         };
-        let resource = |kind| AuditSubject::of_resource(kind, target);
+        let resource = |kind| AuditSubject::from_resource_string(kind, target);
         let within = |namespace: Option<&'a str>| AuditSubject {
             kind,
-            namespace: namespace.map(or_public),
+            namespace: namespace.map(namespace_or_public),
             item: None,
         };
         match kind {
@@ -46,9 +46,9 @@ impl<'a> AuditSubject<'a> {
                 resource(kind).unwrap_or(within(namespace))
             }
             K::Namespace | K::ApprovalRule => within(Some(target)),
-            K::SyntaxRule | K::NamespaceSetting | K::Quota => {
-                within(document::namespace_in(target.split('=').next().unwrap_or(target)))
-            }
+            K::SyntaxRule | K::NamespaceSetting | K::Quota => within(document::namespace_from_document_name(
+                target.split('=').next().unwrap_or(target),
+            )),
             // The target consists of a role, a resource pattern and actions.
             K::Permission => {
                 let pattern = target.rsplit(' ').nth(1);
@@ -73,7 +73,7 @@ impl<'a> AuditSubject<'a> {
     }
 
     /// Parses the subject from a string that starts with `namespace:group:type/name`.
-    pub fn of_resource(kind: StoredKind, text: &'a str) -> Option<AuditSubject<'a>> {
+    pub fn from_resource_string(kind: StoredKind, text: &'a str) -> Option<AuditSubject<'a>> {
         let (namespace, rest) = text.split_once(':')?;
         let (front, name) = rest.split_once('/')?;
         let (group, resource_type) = front.rsplit_once(':')?;
@@ -81,13 +81,13 @@ impl<'a> AuditSubject<'a> {
         let name = name.split(' ').next().unwrap_or(name);
         Some(AuditSubject {
             kind,
-            namespace: Some(or_public(namespace)),
+            namespace: Some(namespace_or_public(namespace)),
             item: (resource_type != "ai").then_some((group, name)),
         })
     }
 }
 
-fn or_public(namespace: &str) -> &str {
+fn namespace_or_public(namespace: &str) -> &str {
     if namespace.is_empty() {
         NamespaceId::PUBLIC
     } else {

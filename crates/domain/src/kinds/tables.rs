@@ -6,17 +6,17 @@ use storage::Table;
 /// The current cluster membership.
 pub(crate) const MEMBERSHIP: Table = Table(1);
 /// The feature level.
-pub(crate) const LEVEL: Table = Table(2);
+pub(crate) const FEATURE_LEVEL: Table = Table(2);
 /// The newest session of each node.
 pub(crate) const SESSIONS: Table = Table(3);
 /// Outcomes of the operations in node sessions.
-pub(crate) const OUTCOMES: Table = Table(4);
+pub(crate) const OPERATION_OUTCOMES: Table = Table(4);
 /// Namespaces. Deleting a namespace keeps its configs and services.
 pub(crate) const NAMESPACES: Table = Table(5);
 /// Stable versions of configs.
 pub(crate) const CONFIGS: Table = Table(6);
 /// Gray versions of configs.
-pub(crate) const GRAYS: Table = Table(7);
+pub(crate) const GRAY_VERSIONS: Table = Table(7);
 /// The range of history rows of each config.
 pub(crate) const HISTORY_HEADS: Table = Table(8);
 /// History rows.
@@ -40,7 +40,7 @@ pub(crate) const ROLES: Table = Table(17);
 /// Permissions of roles.
 pub(crate) const PERMISSIONS: Table = Table(18);
 /// Authentication settings and token signing secrets.
-pub(crate) const SETTINGS: Table = Table(19);
+pub(crate) const AUTH_SETTINGS: Table = Table(19);
 /// The range of rows in the audit log.
 pub(crate) const AUDIT_HEAD: Table = Table(20);
 /// Rows of the audit log.
@@ -54,16 +54,16 @@ pub(crate) const SYNC_TASK: Table = Table(32);
 /// The sync records of the task.
 pub(crate) const SYNC_RECORDS: Table = Table(33);
 /// Copies of remote instances, in the same row format as persistent instances.
-pub(crate) const COPIES: Table = Table(34);
+pub(crate) const SYNCED_INSTANCES: Table = Table(34);
 /// Prompts and skills with their versions.
-pub(crate) const RESOURCES: Table = Table(40);
+pub(crate) const AI_RESOURCES: Table = Table(40);
 /// Contents of prompt and skill versions. Excluded from the digest, because the resource row contains their MD5s.
-pub(crate) const CONTENTS: Table = Table(41);
+pub(crate) const AI_RESOURCE_CONTENTS: Table = Table(41);
 /// Proposals without their contents, as JSON.
 pub(crate) const PROPOSALS: Table = Table(48);
 /// Contents of proposals.
 pub(crate) const PROPOSAL_CONTENTS: Table = Table(49);
 /// Approval rules by namespace, as JSON.
-pub(crate) const RULES: Table = Table(50);
+pub(crate) const APPROVAL_RULES: Table = Table(50);
 /// For each user, the log index at which the password or external account was last set.
 pub(crate) const CREDENTIAL_INDEXES: Table = Table(51);

@@ -3,7 +3,7 @@
 use storage::Table;
 
 use super::document::Documents;
-use super::{Action, AuditSubject, Copier, CopyPolicy, StorageLocation, StoredKind, tables};
+use super::{Action, AuditSubject, CopyOperation, CopyPolicy, StorageLocation, StoredKind, tables};
 use crate::model::NamespaceId;
 use crate::syntax::{Mode, Rules};
 
@@ -28,21 +28,25 @@ fn every_table_has_kind_and_kinds_do_not_overlap() {
             StorageLocation::Tables(tables) => (tables, ""),
             StorageLocation::Prefix(tables, prefix) => (tables, prefix),
             StorageLocation::Groups(groups) => {
-                assert!(groups.iter().all(|group| StoredKind::of_group(group) == kind));
+                assert!(
+                    groups
+                        .iter()
+                        .all(|group| StoredKind::from_config_group(group) == kind)
+                );
                 continue;
             }
         };
         for &table in tables {
-            assert_eq!(StoredKind::of_row(table, key.as_bytes()), Some(kind));
+            assert_eq!(StoredKind::from_row(table, key.as_bytes()), Some(kind));
             claimed.push(table.0);
         }
     }
     claimed.sort_unstable();
     claimed.dedup();
     assert_eq!(claimed, numbers);
-    assert_eq!(StoredKind::of_row(Table(200), b""), None);
+    assert_eq!(StoredKind::from_row(Table(200), b""), None);
     assert_eq!(
-        StoredKind::of_row(tables::SETTINGS, b"secrets"),
+        StoredKind::from_row(tables::AUTH_SETTINGS, b"secrets"),
         Some(StoredKind::SigningSecret)
     );
 }
@@ -51,18 +55,22 @@ fn every_table_has_kind_and_kinds_do_not_overlap() {
 fn every_action_has_kind_with_webhook_topic() {
     for &action in Action::ALL {
         assert_eq!(Action::from_name(action.name()), Some(action));
-        let kind = AuditSubject::of(action, "").kind;
-        assert!(kind.actions().contains(&action), "{action:?}");
+        let kind = AuditSubject::from_audit_row(action, "").kind;
+        assert!(kind.audit_actions().contains(&action), "{action:?}");
     }
     for kind in StoredKind::ALL {
-        assert_eq!(kind.topic().is_none(), kind.actions().is_empty(), "{kind:?}");
+        assert_eq!(
+            kind.topic().is_none(),
+            kind.audit_actions().is_empty(),
+            "{kind:?}"
+        );
     }
 }
 
 #[test]
 fn namespaced_kinds_are_copied_or_reported() {
     for kind in StoredKind::ALL {
-        for copier in Copier::ALL {
+        for copier in CopyOperation::ALL {
             let is_right = match kind.copy_policy(copier) {
                 CopyPolicy::Copied => true,
                 CopyPolicy::Named(reason) => kind.is_namespaced() && !reason.is_empty(),
@@ -107,7 +115,7 @@ fn audit_subject_includes_namespace() {
         (A::PermissionRevoke, "team :*:* r", Some("public"), None),
         (A::FollowBegin, "http://10.0.0.1:8848/nacos", None, None),
     ] {
-        let subject = AuditSubject::of(action, target);
+        let subject = AuditSubject::from_audit_row(action, target);
         assert_eq!((subject.namespace, subject.item), (namespace, item), "{target}");
     }
 }

@@ -57,12 +57,12 @@ fn holder_has_priority_and_waiters_are_fifo() {
         LockOutcome::Held { count: 1, token: 10 }
     );
     // A client whose wait has ended must send a new request.
-    lock.leave("c", 11);
+    lock.cancel_wait("c", 11);
     assert_eq!(
         lock.renew(requester("c"), 1, 12),
         LockOutcome::Refused(LockRejection::NotHeld)
     );
-    lock.end(10, 13);
+    lock.expire(10, 13);
     assert!(lock.is_unused());
     assert_eq!(
         acquire(&mut lock, kind, "c", 9, 14),
@@ -83,15 +83,15 @@ fn stale_expiry_has_no_effect() {
         LockOutcome::Refused(LockRejection::Taken)
     );
     assert_eq!(lock.renew(requester("a"), 30_000, 3), LockOutcome::Done);
-    lock.end(1, 4);
+    lock.expire(1, 4);
     assert!(lock.holder.is_some(), "it was renewed");
     assert_eq!(
         acquire(&mut lock, kind, "b", 9, 5),
         LockOutcome::Waiting { position: 0 }
     );
-    lock.end(3, 6);
+    lock.expire(3, 6);
     assert_eq!((lock.holder.as_ref(), lock.offered), (None, 6));
-    lock.end(6, 7);
+    lock.expire(6, 7);
     assert!(lock.is_unused(), "who does not take what is offered goes");
 }
 
@@ -137,8 +137,8 @@ fn invariants_hold_under_random_edits() {
                     }
                 }
                 3 => drop(lock.release(kind, owner, index)),
-                4 => lock.leave(owner, index),
-                _ => lock.end(index.saturating_sub(next(9)), index),
+                4 => lock.cancel_wait(owner, index),
+                _ => lock.expire(index.saturating_sub(next(9)), index),
             }
             assert_eq!(
                 lock.offered != 0,

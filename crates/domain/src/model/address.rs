@@ -8,13 +8,13 @@ use std::fmt::Display;
 use std::net::IpAddr;
 
 /// Parses an IP address in any notation, ignoring its zone; `None` for a host name.
-pub fn ip(host: &str) -> Option<IpAddr> {
-    let (ip, _zone) = parts(host);
+pub fn parse_ip(host: &str) -> Option<IpAddr> {
+    let (ip, _zone) = split_zone(host);
     ip.parse().ok().map(|ip: IpAddr| ip.to_canonical())
 }
 
 /// Address and zone, without brackets.
-fn parts(host: &str) -> (&str, Option<&str>) {
+fn split_zone(host: &str) -> (&str, Option<&str>) {
     let bare = strip_brackets(host);
     bare.split_once('%')
         .map_or((bare, None), |(ip, zone)| (ip, Some(zone)))
@@ -35,23 +35,24 @@ pub fn same_host(one: &str, other: &str) -> bool {
     if !one.contains(':') && !other.contains(':') {
         return false;
     }
-    let zones = parts(one).1.zip(parts(other).1);
-    ip(one).is_some_and(|one| Some(one) == ip(other)) && zones.is_none_or(|(one, other)| one == other)
+    let zones = split_zone(one).1.zip(split_zone(other).1);
+    parse_ip(one).is_some_and(|one| Some(one) == parse_ip(other))
+        && zones.is_none_or(|(one, other)| one == other)
 }
 
 /// The canonical form of an IP address; a host name is unchanged.
-pub fn canonical(host: &str) -> String {
-    ip(host).map_or_else(|| host.to_owned(), |ip| ip.to_string())
+pub fn canonical_host(host: &str) -> String {
+    parse_ip(host).map_or_else(|| host.to_owned(), |ip| ip.to_string())
 }
 
 /// Like [`same_host`], for two `host:port` strings.
-pub fn same(one: &str, other: &str) -> bool {
-    let ((one, port), (other, other_port)) = (split(one), split(other));
+pub fn same_host_and_port(one: &str, other: &str) -> bool {
+    let ((one, port), (other, other_port)) = (split_host_port(one), split_host_port(other));
     port == other_port && same_host(one, other)
 }
 
 /// `host:port`, with brackets around an IPv6 address.
-pub fn join(host: &str, port: impl Display) -> String {
+pub fn join_host_port(host: &str, port: impl Display) -> String {
     if host.contains(':') && !host.starts_with('[') {
         return format!("[{host}]:{port}");
     }
@@ -59,7 +60,7 @@ pub fn join(host: &str, port: impl Display) -> String {
 }
 
 /// The host without brackets, and the port if there is one. An IPv6 address has a port only after brackets.
-pub fn split(text: &str) -> (&str, Option<u16>) {
+pub fn split_host_port(text: &str) -> (&str, Option<u16>) {
     let found = text.rsplit_once(':');
     let found = found.filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
     match found.and_then(|(host, port)| Some((host, port.parse().ok()?))) {
@@ -81,8 +82,14 @@ mod tests {
             ("Shop.example", "shop.example"),
         ] {
             assert!(same_host(one, other) && same_host(other, one), "{one} {other}");
-            assert!(same(&join(one, 80), &join(other, 80)), "{one} {other}");
-            assert!(!same(&join(one, 80), &join(other, 81)), "{one} {other}");
+            assert!(
+                same_host_and_port(&join_host_port(one, 80), &join_host_port(other, 80)),
+                "{one} {other}"
+            );
+            assert!(
+                !same_host_and_port(&join_host_port(one, 80), &join_host_port(other, 81)),
+                "{one} {other}"
+            );
         }
         for (one, other) in [
             ("fd00::a", "fd00::a:0"),
@@ -96,10 +103,13 @@ mod tests {
 
     #[test]
     fn ipv6_port_requires_brackets() {
-        assert_eq!([join("::1", 80), join("[::1]", 80)], ["[::1]:80"; 2]);
-        assert_eq!(split("[::1]:80"), ("::1", Some(80)));
-        assert_eq!(split("fd00::8:80"), ("fd00::8:80", None));
-        assert_eq!(split("[fd00::8]"), ("fd00::8", None));
-        assert_eq!(split("shop:80"), ("shop", Some(80)));
+        assert_eq!(
+            [join_host_port("::1", 80), join_host_port("[::1]", 80)],
+            ["[::1]:80"; 2]
+        );
+        assert_eq!(split_host_port("[::1]:80"), ("::1", Some(80)));
+        assert_eq!(split_host_port("fd00::8:80"), ("fd00::8:80", None));
+        assert_eq!(split_host_port("[fd00::8]"), ("fd00::8", None));
+        assert_eq!(split_host_port("shop:80"), ("shop", Some(80)));
     }
 }

@@ -5,13 +5,13 @@ use std::io::Write as _;
 use std::time::{Duration, SystemTime};
 
 /// The last second of the year 9999, as Unix time.
-const LAST_SECOND: i64 = 253_402_300_799;
+const UNIX_SECONDS_MAX: i64 = 253_402_300_799;
 
 /// ASCII text of exactly `N` bytes, stored inline, so that a config needs no allocation for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Ascii<const N: usize>([u8; N]);
+struct InlineAscii<const N: usize>([u8; N]);
 
-impl<const N: usize> Ascii<N> {
+impl<const N: usize> InlineAscii<N> {
     fn as_str(&self) -> &str {
         // Only ASCII is ever stored, so the fallback to an empty string is never used.
         debug_assert!(self.0.is_ascii());
@@ -21,7 +21,7 @@ impl<const N: usize> Ascii<N> {
 
 /// The text form of an [`super::Md5`]: 32 lower-case hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Md5Hex(Ascii<32>);
+pub struct Md5Hex(InlineAscii<32>);
 
 impl Md5Hex {
     pub(super) fn new(digest: &[u8; 16]) -> Md5Hex {
@@ -31,7 +31,7 @@ impl Md5Hex {
             pair[0] = DIGITS[usize::from(byte >> 4)];
             pair[1] = DIGITS[usize::from(byte & 15)];
         }
-        Md5Hex(Ascii(text))
+        Md5Hex(InlineAscii(text))
     }
 
     /// The digits.
@@ -59,18 +59,18 @@ impl fmt::Display for Md5Hex {
 
 /// A time in the format of HTTP headers: `Sun, 06 Nov 1994 08:49:37 GMT` (RFC 9110 §5.6.7).
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct HttpDate(Ascii<29>);
+pub struct HttpDate(InlineAscii<29>);
 
 impl HttpDate {
     /// Converts a Unix time in milliseconds, rounded down to seconds. Times outside the years 1970..=9999 are clamped
     /// to that range.
     pub fn from_ms(ms: i64) -> HttpDate {
         let mut text = *b"Thu, 01 Jan 1970 00:00:00 GMT";
-        let since_epoch = Duration::from_secs((ms / 1_000).clamp(0, LAST_SECOND).unsigned_abs());
+        let since_epoch = Duration::from_secs((ms / 1_000).clamp(0, UNIX_SECONDS_MAX).unsigned_abs());
         let date = httpdate::HttpDate::from(SystemTime::UNIX_EPOCH + since_epoch);
         let written = write!(&mut text[..], "{date}");
         debug_assert!(written.is_ok(), "each part has a fixed length");
-        HttpDate(Ascii(text))
+        HttpDate(InlineAscii(text))
     }
 
     /// The formatted date.

@@ -32,16 +32,17 @@ pub struct Attributes {
 
 impl Attributes {
     /// Wraps the value in an `Arc`. Most configs have only a type, and those with the same type share one allocation.
-    pub fn shared(self) -> Arc<Attributes> {
-        static PLAIN: LazyLock<[Arc<Attributes>; ConfigType::ALL.len()]> = LazyLock::new(|| {
-            ConfigType::ALL.map(|kind| {
-                Arc::new(Attributes {
-                    kind,
-                    ..Attributes::default()
+    pub fn into_shared(self) -> Arc<Attributes> {
+        static TYPE_ONLY_ATTRIBUTES: LazyLock<[Arc<Attributes>; ConfigType::ALL.len()]> =
+            LazyLock::new(|| {
+                ConfigType::ALL.map(|kind| {
+                    Arc::new(Attributes {
+                        kind,
+                        ..Attributes::default()
+                    })
                 })
-            })
-        });
-        match PLAIN.iter().find(|plain| ***plain == self) {
+            });
+        match TYPE_ONLY_ATTRIBUTES.iter().find(|plain| ***plain == self) {
             Some(plain) => Arc::clone(plain),
             None => Arc::new(self),
         }
@@ -81,11 +82,14 @@ mod tests {
             kind: ConfigType::Yaml,
             ..Attributes::default()
         };
-        assert!(Arc::ptr_eq(&yaml.clone().shared(), &yaml.clone().shared()));
+        assert!(Arc::ptr_eq(
+            &yaml.clone().into_shared(),
+            &yaml.clone().into_shared()
+        ));
         let with_app = Attributes {
             app_name: "shop".into(),
             ..yaml
         };
-        assert_eq!(*with_app.clone().shared(), with_app);
+        assert_eq!(*with_app.clone().into_shared(), with_app);
     }
 }

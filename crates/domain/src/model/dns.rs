@@ -11,7 +11,7 @@ pub const NAME_MAX: usize = 253;
 /// Maximum length of a label, the text between two dots.
 const LABEL_MAX: usize = 63;
 /// The parent label of address names, as in `10-0-0-7.addr`.
-pub const ADDRESSES: &str = "addr";
+pub const ADDRESS_PARENT_LABEL: &str = "addr";
 
 /// Whether a byte is allowed in a label. DNS itself allows any byte, but client resolvers reject the others.
 pub fn is_label_byte(byte: u8) -> bool {
@@ -26,7 +26,7 @@ pub fn has_valid_labels(text: &str) -> bool {
 
 /// The part before `.addr`; `None` if the name has another suffix.
 pub fn strip_address_suffix(name: &str) -> Option<&str> {
-    name.strip_suffix(ADDRESSES)?.strip_suffix('.')
+    name.strip_suffix(ADDRESS_PARENT_LABEL)?.strip_suffix('.')
 }
 
 /// The label of an address: `10-0-0-7`, or 32 hexadecimal digits for IPv6.
@@ -38,7 +38,7 @@ pub struct AddressLabel {
 
 impl AddressLabel {
     /// The label of this address.
-    pub fn of(address: IpAddr) -> AddressLabel {
+    pub fn from_ip(address: IpAddr) -> AddressLabel {
         let mut bytes = [0; 32];
         let mut rest = &mut bytes[..];
         let written = match address {
@@ -64,7 +64,7 @@ impl AddressLabel {
             }
         };
         // Each address has exactly one label: this rejects signs, leading zeros and extra numbers.
-        (AddressLabel::of(address).as_bytes() == label.as_bytes()).then_some(address)
+        (AddressLabel::from_ip(address).as_bytes() == label.as_bytes()).then_some(address)
     }
 
     /// The label as bytes.
@@ -117,7 +117,7 @@ mod tests {
             ("2001:db8::1", "20010db8000000000000000000000001"),
         ] {
             let address: IpAddr = address.parse().unwrap();
-            assert_eq!(AddressLabel::of(address).as_bytes(), label.as_bytes());
+            assert_eq!(AddressLabel::from_ip(address).as_bytes(), label.as_bytes());
             assert_eq!(AddressLabel::parse(label), Some(address));
         }
         let signed = format!("+{}", "0".repeat(31));

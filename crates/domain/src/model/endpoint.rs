@@ -15,7 +15,7 @@ pub struct Endpoint {
 }
 
 /// The default cluster name, shared because nearly all endpoints use it.
-static DEFAULT: LazyLock<Arc<str>> = LazyLock::new(|| Endpoint::DEFAULT_CLUSTER.into());
+static SHARED_DEFAULT_CLUSTER: LazyLock<Arc<str>> = LazyLock::new(|| Endpoint::DEFAULT_CLUSTER.into());
 
 impl Endpoint {
     /// The cluster used when a client specifies none.
@@ -27,13 +27,13 @@ impl Endpoint {
             "" => Endpoint::DEFAULT_CLUSTER,
             cluster => cluster,
         };
-        Endpoint::exact(ip.trim(), port, cluster)
+        Endpoint::new_without_defaults(ip.trim(), port, cluster)
     }
 
     /// Creates an endpoint from these strings, without applying defaults.
-    pub fn exact(ip: &str, port: u16, cluster: &str) -> Endpoint {
+    pub fn new_without_defaults(ip: &str, port: u16, cluster: &str) -> Endpoint {
         let cluster = match cluster {
-            Endpoint::DEFAULT_CLUSTER => Arc::clone(&DEFAULT),
+            Endpoint::DEFAULT_CLUSTER => Arc::clone(&SHARED_DEFAULT_CLUSTER),
             cluster => cluster.into(),
         };
         Endpoint {

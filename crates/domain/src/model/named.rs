@@ -6,7 +6,7 @@ use std::hash::Hash;
 use super::{ConfigKey, NamespaceId, ServiceKey};
 
 /// A three-part name. Clones share the string.
-pub trait Named: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static {
+pub trait GroupedKey: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static {
     /// The namespace.
     fn namespace_id(&self) -> NamespaceId;
 
@@ -17,19 +17,19 @@ pub trait Named: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 'static
     fn group(&self) -> &str;
 
     /// The name within its group.
-    fn item(&self) -> &str;
+    fn name_within_group(&self) -> &str;
 
     /// Length of the name in bytes.
-    fn text_bytes(&self) -> usize;
+    fn byte_len(&self) -> usize;
 
     /// The form used by fuzzy watches, where the default namespace is `public`.
     fn group_key(&self) -> String;
 
-    /// Inverse of [`Named::group_key`]; `None` if the string is not a valid key.
+    /// Inverse of [`GroupedKey::group_key`]; `None` if the string is not a valid key.
     fn from_group_key(text: &str) -> Option<Self>;
 }
 
-impl Named for ConfigKey {
+impl GroupedKey for ConfigKey {
     fn namespace_id(&self) -> NamespaceId {
         self.namespace_id()
     }
@@ -42,11 +42,11 @@ impl Named for ConfigKey {
         self.group()
     }
 
-    fn item(&self) -> &str {
+    fn name_within_group(&self) -> &str {
         self.data_id()
     }
 
-    fn text_bytes(&self) -> usize {
+    fn byte_len(&self) -> usize {
         self.as_bytes().len()
     }
 
@@ -80,7 +80,7 @@ impl Named for ConfigKey {
     }
 }
 
-impl Named for ServiceKey {
+impl GroupedKey for ServiceKey {
     fn namespace_id(&self) -> NamespaceId {
         self.namespace_id()
     }
@@ -93,17 +93,17 @@ impl Named for ServiceKey {
         self.group()
     }
 
-    fn item(&self) -> &str {
+    fn name_within_group(&self) -> &str {
         self.name()
     }
 
-    fn text_bytes(&self) -> usize {
+    fn byte_len(&self) -> usize {
         self.as_bytes().len()
     }
 
     /// `namespace@@group@@service`.
     fn group_key(&self) -> String {
-        format!("{}@@{}", self.namespace_id().as_public_str(), self.grouped())
+        format!("{}@@{}", self.namespace_id().as_public_str(), self.grouped_name())
     }
 
     fn from_group_key(text: &str) -> Option<ServiceKey> {

@@ -21,7 +21,7 @@ impl PageRequest {
     }
 
     /// The same page with at most `size` items.
-    pub fn at_most(self, size: usize) -> PageRequest {
+    pub fn limit_size(self, size: usize) -> PageRequest {
         PageRequest {
             size: self.size.min(size),
             ..self

@@ -29,7 +29,7 @@ pub fn check(key: &ConfigKey) -> Result<(), ValidationError> {
 ///
 /// # Errors
 /// The name is `.` or `..`, or contains whitespace or control characters.
-pub fn check_gray(name: &str) -> Result<(), ValidationError> {
+pub fn check_gray_name(name: &str) -> Result<(), ValidationError> {
     let is_right = !is_dot_segment(name)
         && !name.contains(|character: char| character.is_whitespace() || character.is_control());
     if is_right {
@@ -56,12 +56,12 @@ mod tests {
             ("", ".", "d", "'group'"),
             ("..", "g", "d", "namespaceId"),
         ] {
-            let told = check(namespace, group, data_id).expect_err("a folder");
-            assert!(told.contains(name), "{told}");
+            let reported = check(namespace, group, data_id).expect_err("a folder");
+            assert!(reported.contains(name), "{reported}");
         }
-        assert_eq!(check_gray("label_env=a,zone=b"), Ok(()));
+        assert_eq!(check_gray_name("label_env=a,zone=b"), Ok(()));
         for wrong in [".", "..", "a b", "a\n"] {
-            assert!(check_gray(wrong).is_err(), "{wrong:?}");
+            assert!(check_gray_name(wrong).is_err(), "{wrong:?}");
         }
     }
 }

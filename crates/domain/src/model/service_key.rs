@@ -64,7 +64,7 @@ impl ServiceKey {
     }
 
     /// The grouped name, `group@@service`.
-    pub fn grouped(&self) -> &str {
+    pub fn grouped_name(&self) -> &str {
         &self.text[self.grouped_at as usize..]
     }
 
@@ -88,7 +88,7 @@ impl ServiceKey {
     pub fn is_storable(&self) -> bool {
         let zeros = self.text.bytes().filter(|byte| *byte == 0).count();
         let parts = !self.group().is_empty() && !self.name().is_empty();
-        let joint = self.grouped().find(ServiceKey::GROUP_SEPARATOR);
+        let joint = self.grouped_name().find(ServiceKey::GROUP_SEPARATOR);
         zeros == 1 && parts && joint == Some(self.group().len())
     }
 
@@ -135,7 +135,7 @@ impl fmt::Debug for ServiceKey {
 
 impl fmt::Display for ServiceKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.namespace_id(), self.grouped())
+        write!(f, "{}/{}", self.namespace_id(), self.grouped_name())
     }
 }
 
@@ -147,7 +147,7 @@ mod tests {
     fn parts_round_trip() {
         let key = ServiceKey::new(&NamespaceId::new("dev"), "g", "s@@x");
         assert_eq!((key.namespace(), key.group(), key.name()), ("dev", "g", "s@@x"));
-        assert_eq!(key.grouped(), "g@@s@@x");
+        assert_eq!(key.grouped_name(), "g@@s@@x");
         assert_eq!(key.to_string(), "dev/g@@s@@x");
     }
 
@@ -184,12 +184,15 @@ mod tests {
     fn grouped_name_overrides_group() {
         let public = NamespaceId::default();
         let plain = ServiceKey::from_client(&public, "", " s ");
-        assert_eq!(plain.grouped(), "DEFAULT_GROUP@@s");
+        assert_eq!(plain.grouped_name(), "DEFAULT_GROUP@@s");
         assert_eq!(
             ServiceKey::from_client(&public, "other", "DEFAULT_GROUP@@s"),
             plain
         );
         assert_eq!(ServiceKey::from_client(&public, "g", "s").group(), "g");
-        assert_eq!(ServiceKey::from_client(&public, "g", "@@s").grouped(), "g@@@@s");
+        assert_eq!(
+            ServiceKey::from_client(&public, "g", "@@s").grouped_name(),
+            "g@@@@s"
+        );
     }
 }

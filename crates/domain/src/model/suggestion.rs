@@ -1,7 +1,7 @@
 //! Suggestions for mistyped names.
 
 /// The candidate with the smallest edit distance to `name`, if that is at most `edits_max`. Case is ignored.
-pub fn nearest<'a>(
+pub fn nearest_name<'a>(
     name: &str,
     candidates: impl IntoIterator<Item = &'a str>,
     edits_max: usize,
@@ -35,7 +35,7 @@ impl UnknownNamespace {
         }
         let names = namespaces.iter().flat_map(|(id, name)| [*id, *name]);
         let exact = namespaces.iter().find(|(_, name)| *name == given);
-        let near = nearest(given, names, given.chars().count().div_ceil(2));
+        let near = nearest_name(given, names, given.chars().count().div_ceil(2));
         let meant = exact.or_else(|| {
             namespaces
                 .iter()
@@ -71,7 +71,7 @@ mod tests {
     use super::UnknownNamespace;
 
     #[test]
-    fn unknown_id_names_the_namespace_that_was_meant() {
+    fn unknown_id_suggests_intended_namespace() {
         let all = [("prod", "Production"), ("test", "prod-old"), ("3f2c", "生产")];
         let message = |given| {
             UnknownNamespace::find(given, &all)

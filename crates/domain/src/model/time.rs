@@ -7,24 +7,24 @@ const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 const YEAR_ZERO: DateTime = datetime(0, 1, 1, 0, 0, 0, 0);
 
 /// Converts a Unix time in milliseconds to a date and time, clamped to the years 0 to 9999.
-fn in_utc(ms: i64) -> DateTime {
+fn utc_date_time(ms: i64) -> DateTime {
     EPOCH
         .saturating_add(SignedDuration::from_millis(ms))
         .max(YEAR_ZERO)
 }
 
 /// Formats a Unix time in milliseconds as `2026-01-31 23:59:59`.
-pub fn date_time(ms: i64) -> String {
-    in_utc(ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
+pub fn format_date_time(ms: i64) -> String {
+    utc_date_time(ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
 /// Formats a Unix time in milliseconds as the Java server does: `2026-11-22T10:10:48.589+00:00`.
-pub fn iso_time(ms: i64) -> String {
-    format!("{:.3}+00:00", in_utc(ms))
+pub fn format_iso_time(ms: i64) -> String {
+    format!("{:.3}+00:00", utc_date_time(ms))
 }
 
 /// Parses an RFC 3339 timestamp, such as `2026-01-31T12:00:00Z`, into Unix time in milliseconds.
-pub fn iso_ms(text: &str) -> Option<i64> {
+pub fn parse_rfc3339_ms(text: &str) -> Option<i64> {
     text.parse().ok().map(jiff::Timestamp::as_millisecond)
 }
 
@@ -44,9 +44,9 @@ mod tests {
             (i64::MAX, "9999-12-31 23:59:59", "999"),
             (i64::MIN, "0000-01-01 00:00:00", "000"),
         ] {
-            assert_eq!(date_time(ms), plain);
+            assert_eq!(format_date_time(ms), plain);
             assert_eq!(
-                iso_time(ms),
+                format_iso_time(ms),
                 format!("{}.{fraction}+00:00", plain.replace(' ', "T"))
             );
         }

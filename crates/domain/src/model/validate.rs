@@ -143,9 +143,9 @@ pub enum ValidationError {
 /// The reason why the namespace ID is invalid.
 pub fn namespace_id(text: &str) -> Result<(), ValidationError> {
     let name = "namespaceId/tenant";
-    length(name, text, NAMESPACE_ID_MAX)?;
+    check_name_length(name, text, NAMESPACE_ID_MAX)?;
     // Corresponds to a full match of `^[\w-]+` in Java, where `\w` only matches ASCII.
-    characters_unless_relaxed(name, text, |character| {
+    check_characters_unless_relaxed(name, text, |character| {
         character.is_ascii_alphanumeric() || matches!(character, '_' | '-')
     })
 }
@@ -156,8 +156,8 @@ pub fn namespace_id(text: &str) -> Result<(), ValidationError> {
 /// The reason why the name is invalid.
 pub fn namespace_name(text: &str) -> Result<(), ValidationError> {
     let name = "namespaceShowName";
-    length(name, text, NAMESPACE_NAME_MAX)?;
-    characters(name, text, |character| !"@#$%^&*".contains(character))
+    check_name_length(name, text, NAMESPACE_NAME_MAX)?;
+    check_characters(name, text, |character| !"@#$%^&*".contains(character))
 }
 
 /// Checks the characters and length of a Data ID, which may be blank.
@@ -165,8 +165,8 @@ pub fn namespace_name(text: &str) -> Result<(), ValidationError> {
 /// # Errors
 /// The reason why the Data ID is invalid.
 pub fn data_id(text: &str) -> Result<(), ValidationError> {
-    length("dataId", text, DATA_ID_MAX)?;
-    characters_unless_relaxed("dataId", text, is_name_character)
+    check_name_length("dataId", text, DATA_ID_MAX)?;
+    check_characters_unless_relaxed("dataId", text, is_name_character)
 }
 
 /// Checks the characters and length of a group, which may be blank.
@@ -174,8 +174,8 @@ pub fn data_id(text: &str) -> Result<(), ValidationError> {
 /// # Errors
 /// The reason why the group is invalid.
 pub fn group(text: &str) -> Result<(), ValidationError> {
-    length("group", text, GROUP_MAX)?;
-    characters_unless_relaxed("group", text, is_name_character)
+    check_name_length("group", text, GROUP_MAX)?;
+    check_characters_unless_relaxed("group", text, is_name_character)
 }
 
 /// Checks a service name without its group.
@@ -184,11 +184,11 @@ pub fn group(text: &str) -> Result<(), ValidationError> {
 /// The reason why the service name is invalid.
 pub fn service_name(text: &str) -> Result<(), ValidationError> {
     let name = "serviceName";
-    length(name, text, SERVICE_NAME_MAX)?;
+    check_name_length(name, text, SERVICE_NAME_MAX)?;
     if text.starts_with('@') || text.contains("@@") {
         return Err(ValidationError::IllegalCharacters { name });
     }
-    characters_unless_relaxed(name, text, is_visible)
+    check_characters_unless_relaxed(name, text, is_visible_character)
 }
 
 /// Checks cluster names: one, or several separated by commas.
@@ -197,8 +197,8 @@ pub fn service_name(text: &str) -> Result<(), ValidationError> {
 /// The error for the first invalid cluster name.
 pub fn clusters(text: &str) -> Result<(), ValidationError> {
     text.split(',').try_for_each(|cluster| {
-        length("cluster", cluster, CLUSTER_NAME_MAX)?;
-        characters("cluster", cluster, |character| {
+        check_name_length("cluster", cluster, CLUSTER_NAME_MAX)?;
+        check_characters("cluster", cluster, |character| {
             character.is_ascii_alphanumeric() || matches!(character, '_' | '-')
         })
     })
@@ -209,8 +209,8 @@ pub fn clusters(text: &str) -> Result<(), ValidationError> {
 /// # Errors
 /// The reason why the address is invalid.
 pub fn ip(text: &str) -> Result<(), ValidationError> {
-    length("ip", text, IP_MAX)?;
-    characters("ip", text, is_visible)
+    check_name_length("ip", text, IP_MAX)?;
+    check_characters("ip", text, is_visible_character)
 }
 
 /// Checks the address of an instance to be registered: an IP address or a host name. Clients connect to it and web
@@ -227,11 +227,11 @@ pub fn host(text: &str) -> Result<(), ValidationError> {
         let inner = inner.unwrap_or(text);
         let (address, zone) = inner.split_once('%').unwrap_or((inner, ""));
         return match address.parse::<std::net::Ipv6Addr>() {
-            Ok(_) => characters(name, zone, is_host_character),
+            Ok(_) => check_characters(name, zone, is_host_character),
             Err(_) => Err(ValidationError::IllegalCharacters { name }),
         };
     }
-    characters(name, text, is_host_character)
+    check_characters(name, text, is_host_character)
 }
 
 fn is_host_character(character: char) -> bool {
@@ -287,7 +287,7 @@ pub fn tag(text: &str) -> Result<(), ValidationError> {
             value: text.into(),
         });
     }
-    text_length("tag", text, TAG_MAX)
+    check_value_length("tag", text, TAG_MAX)
 }
 
 /// Checks the content of a config before it is published.
@@ -346,16 +346,16 @@ pub fn attributes(given: &Attributes<'_>, limits: &AttributeLimits) -> Result<()
             if position >= limits.tags {
                 return Err(ValidationError::TooManyTags { max: limits.tags });
             }
-            text_length("tag", tag, limits.tag)?;
+            check_value_length("tag", tag, limits.tag)?;
         }
     }
-    text_length("desc", description, limits.description)?;
-    text_length("use", purpose, limits.purpose)?;
-    text_length("effect", effect, limits.effect)?;
-    text_length("type", kind, limits.kind)?;
-    text_length("schema", schema, limits.schema)?;
-    text_length("appName", app_name, APP_NAME_MAX)?;
-    text_length("encryptedDataKey", encrypted_data_key, limits.encrypted_data_key)
+    check_value_length("desc", description, limits.description)?;
+    check_value_length("use", purpose, limits.purpose)?;
+    check_value_length("effect", effect, limits.effect)?;
+    check_value_length("type", kind, limits.kind)?;
+    check_value_length("schema", schema, limits.schema)?;
+    check_value_length("appName", app_name, APP_NAME_MAX)?;
+    check_value_length("encryptedDataKey", encrypted_data_key, limits.encrypted_data_key)
 }
 
 fn is_name_character(character: char) -> bool {
@@ -364,44 +364,48 @@ fn is_name_character(character: char) -> bool {
 
 /// Returns whether the character is allowed in names: not whitespace, a control character, or one of the basic Chinese
 /// characters, which Nacos rejects.
-fn is_visible(character: char) -> bool {
+fn is_visible_character(character: char) -> bool {
     !character.is_whitespace() && !character.is_control() && !('\u{4e00}'..='\u{9fa5}').contains(&character)
 }
 
-fn length(name: &'static str, text: &str, max: usize) -> Result<(), ValidationError> {
-    if is_longer(text, max) {
+fn check_name_length(name: &'static str, text: &str, max: usize) -> Result<(), ValidationError> {
+    if exceeds_length(text, max) {
         Err(ValidationError::NameTooLong { name, max })
     } else {
         Ok(())
     }
 }
 
-fn text_length(name: &'static str, text: &str, max: usize) -> Result<(), ValidationError> {
-    if is_longer(text, max) {
+fn check_value_length(name: &'static str, text: &str, max: usize) -> Result<(), ValidationError> {
+    if exceeds_length(text, max) {
         Err(ValidationError::TextTooLong { name, max })
     } else {
         Ok(())
     }
 }
 
-fn is_longer(text: &str, max: usize) -> bool {
+fn exceeds_length(text: &str, max: usize) -> bool {
     text.len() > max && text.chars().count() > max
 }
 
-/// Like [`characters`]. After [`allow_any_characters`], all characters except control characters are allowed.
-fn characters_unless_relaxed(
+/// Like [`check_characters`]. After [`allow_any_characters`], all characters except control characters are allowed.
+fn check_characters_unless_relaxed(
     name: &'static str,
     text: &str,
     allowed: impl Fn(char) -> bool,
 ) -> Result<(), ValidationError> {
     if CHARACTERS_ARE_CHECKED.load(Relaxed) {
-        characters(name, text, allowed)
+        check_characters(name, text, allowed)
     } else {
-        characters(name, text, |character| !character.is_control())
+        check_characters(name, text, |character| !character.is_control())
     }
 }
 
-fn characters(name: &'static str, text: &str, allowed: impl Fn(char) -> bool) -> Result<(), ValidationError> {
+fn check_characters(
+    name: &'static str,
+    text: &str,
+    allowed: impl Fn(char) -> bool,
+) -> Result<(), ValidationError> {
     if text.chars().all(allowed) {
         Ok(())
     } else {
@@ -500,10 +504,10 @@ mod tests {
             metadata([("a", &*"é".repeat(1_023))].into_iter(), METADATA_MAX),
             Ok(())
         );
-        let told = metadata([("a", &*"b".repeat(1_024))].into_iter(), METADATA_MAX)
+        let reported = metadata([("a", &*"b".repeat(1_024))].into_iter(), METADATA_MAX)
             .map_err(|wrong| wrong.to_string());
         let text = "Param 'Metadata' is illegal, the param length should not exceed 1024.";
-        assert_eq!(told, Err(text.to_owned()));
+        assert_eq!(reported, Err(text.to_owned()));
     }
 
     /// A host must be a single IP address or host name.

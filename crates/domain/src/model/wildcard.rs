@@ -22,7 +22,9 @@ pub fn matches_bytes(pattern: &[u8], text: &[u8]) -> bool {
         return rest.is_empty();
     };
     for piece in pieces {
-        let Some(at) = find(rest, piece) else { return false };
+        let Some(at) = find_subslice(rest, piece) else {
+            return false;
+        };
         rest = &rest[at + piece.len()..];
     }
     rest.ends_with(last)
@@ -30,7 +32,7 @@ pub fn matches_bytes(pattern: &[u8], text: &[u8]) -> bool {
 
 /// Position of the first occurrence of `needle`. The first byte is searched for separately, because the compiler
 /// vectorises that loop; contents can be large.
-fn find(text: &[u8], needle: &[u8]) -> Option<usize> {
+fn find_subslice(text: &[u8], needle: &[u8]) -> Option<usize> {
     let Some((&first, tail)) = needle.split_first() else {
         return Some(0);
     };
@@ -52,14 +54,14 @@ mod tests {
     /// Compares with a direct implementation of the definition, for all short patterns and texts over a small alphabet.
     #[test]
     fn matcher_agrees_with_naive_implementation() {
-        fn naive(pattern: &[u8], text: &[u8]) -> bool {
+        fn naive_matches(pattern: &[u8], text: &[u8]) -> bool {
             match pattern.split_first() {
                 None => text.is_empty(),
-                Some((b'*', rest)) => (0..=text.len()).any(|skip| naive(rest, &text[skip..])),
-                Some((byte, rest)) => text.first() == Some(byte) && naive(rest, &text[1..]),
+                Some((b'*', rest)) => (0..=text.len()).any(|skip| naive_matches(rest, &text[skip..])),
+                Some((byte, rest)) => text.first() == Some(byte) && naive_matches(rest, &text[1..]),
             }
         }
-        fn words(alphabet: &[u8], length_max: usize) -> Vec<Vec<u8>> {
+        fn all_strings(alphabet: &[u8], length_max: usize) -> Vec<Vec<u8>> {
             let mut all = vec![vec![]];
             let mut last = all.clone();
             for _ in 0..length_max {
@@ -71,11 +73,11 @@ mod tests {
             }
             all
         }
-        for pattern in words(b"ab*", 5) {
-            for text in words(b"ab", 6) {
+        for pattern in all_strings(b"ab*", 5) {
+            for text in all_strings(b"ab", 6) {
                 assert_eq!(
                     matches_bytes(&pattern, &text),
-                    naive(&pattern, &text),
+                    naive_matches(&pattern, &text),
                     "{pattern:?} {text:?}"
                 );
             }

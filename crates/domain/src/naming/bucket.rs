@@ -9,7 +9,7 @@ use std::ops::Bound;
 
 use crate::model::Endpoint;
 
-use super::changes::bucket_of;
+use super::changes::bucket_index;
 use super::record::{Origin, Record, RecordKey, Revision};
 use super::registry::Registry;
 use super::replica::{BatchRejected, Delta};
@@ -26,7 +26,7 @@ const PAGE_SIZE: usize = if cfg!(test) { 3 } else { PAGE_RECORDS_MAX };
 pub struct BucketPage {
     /// The node that owns the records.
     pub origin: Origin,
-    /// Number of the bucket, below [`BUCKETS`](super::BUCKETS).
+    /// Number of the bucket, below [`BUCKET_COUNT`](super::BUCKET_COUNT).
     pub bucket: usize,
     /// Changes up to this revision are included, later ones are not.
     pub through: Revision,
@@ -40,23 +40,23 @@ pub struct BucketPage {
 
 impl BucketPage {
     /// Returns the cursor for requesting the next page; `None` on the last page.
-    pub fn next_after(&self) -> Option<&RecordKey> {
+    pub fn next_page_cursor(&self) -> Option<&RecordKey> {
         self.deltas.last().filter(|_| self.more).map(|delta| &delta.key)
     }
 
     /// Whether the key is in the range of this page, even if the page has no such record.
-    fn covers(&self, key: &RecordKey) -> bool {
-        let begun = self.after.as_ref().is_none_or(|after| key > after);
-        begun && self.next_after().is_none_or(|last| key <= last)
+    fn is_key_in_range(&self, key: &RecordKey) -> bool {
+        let started = self.after.as_ref().is_none_or(|after| key > after);
+        started && self.next_page_cursor().is_none_or(|last| key <= last)
     }
 }
 
 impl Registry {
     /// Reads a page of the records of an origin (this node or another) in a bucket.
-    pub fn bucket(&self, origin: Origin, bucket: usize, after: Option<&RecordKey>) -> BucketPage {
+    pub fn bucket_page(&self, origin: Origin, bucket: usize, after: Option<&RecordKey>) -> BucketPage {
         let mut deltas = Vec::new();
         let mut more = false;
-        self.walk(origin, bucket, after, |key, record| {
+        self.visit_bucket_records(origin, bucket, after, |key, record| {
             more = deltas.len() == PAGE_SIZE;
             if !more {
                 deltas.push(self.delta(key, record.revision, Some(record)));
@@ -66,7 +66,7 @@ impl Registry {
         BucketPage {
             origin,
             bucket,
-            through: self.floor_of(origin),
+            through: self.complete_revision(origin),
             after: after.cloned(),
             more,
             deltas,
@@ -78,13 +78,13 @@ impl Registry {
     ///
     /// # Errors
     /// The origin is this node; nothing is changed.
-    pub fn replace(&mut self, now_ms: u64, bucket: BucketPage) -> Result<(), BatchRejected> {
+    pub fn apply_bucket_page(&mut self, now_ms: u64, bucket: BucketPage) -> Result<(), BatchRejected> {
         self.check_remote_origin(bucket.origin)?;
         let origin = bucket.origin;
         let listed: HashSet<&RecordKey> = bucket.deltas.iter().map(|delta| &delta.key).collect();
         let mut stale = Vec::new();
-        self.walk(origin, bucket.bucket, bucket.after.as_ref(), |key, record| {
-            let covered = bucket.covers(&key);
+        self.visit_bucket_records(origin, bucket.bucket, bucket.after.as_ref(), |key, record| {
+            let covered = bucket.is_key_in_range(&key);
             if covered && record.revision <= bucket.through && !listed.contains(&key) {
                 stale.push(key);
             }
@@ -93,9 +93,9 @@ impl Registry {
         for key in stale {
             self.remove_replica(now_ms, origin, &key);
         }
-        let floor = self.floor_of(origin);
+        let floor = self.complete_revision(origin);
         for delta in bucket.deltas {
-            if bucket_of(&delta.key.service) != bucket.bucket {
+            if bucket_index(&delta.key.service) != bucket.bucket {
                 continue;
             }
             self.write_replica(now_ms, origin, delta, |known, change| match known {
@@ -112,7 +112,7 @@ impl Registry {
     /// Keys of all records of an origin in a bucket.
     pub(super) fn record_keys_in_bucket(&self, origin: Origin, bucket: usize) -> Vec<RecordKey> {
         let mut keys = Vec::new();
-        self.walk(origin, bucket, None, |key, _| {
+        self.visit_bucket_records(origin, bucket, None, |key, _| {
             keys.push(key);
             true
         });
@@ -120,19 +120,21 @@ impl Registry {
     }
 
     /// Visits the records of an origin in a bucket after a given key, in key order, until `visit` returns false.
-    fn walk<'a>(
+    fn visit_bucket_records<'a>(
         &'a self,
         origin: Origin,
         bucket: usize,
         after: Option<&RecordKey>,
         mut visit: impl FnMut(RecordKey, &'a Record) -> bool,
     ) {
-        let begun = |service: &&Service| after.is_none_or(|after| service.key >= after.service);
-        let mut services: Vec<&Service> = self.services.in_bucket(bucket).filter(begun).collect();
+        let started = |service: &&Service| after.is_none_or(|after| service.key >= after.service);
+        let mut services: Vec<&Service> = self.services.services_in_bucket(bucket).filter(started).collect();
         services.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         for service in services {
             let after = after.filter(|after| after.service == service.key);
-            for (endpoint, entry) in entries_from(&service.entries, after.map(|after| &after.endpoint)) {
+            for (endpoint, entry) in
+                entries_starting_at_key(&service.entries, after.map(|after| &after.endpoint))
+            {
                 let records = entry.records.iter().filter(|record| record.origin == origin);
                 let mut records: Vec<&Record> = records.collect();
                 records.sort_unstable_by(|a, b| a.owner.cmp(&b.owner));
@@ -152,7 +154,7 @@ impl Registry {
     }
 }
 
-fn entries_from<'a>(
+fn entries_starting_at_key<'a>(
     entries: &'a BTreeMap<Endpoint, Entry>,
     from: Option<&Endpoint>,
 ) -> impl Iterator<Item = (&'a Endpoint, &'a Entry)> {

@@ -86,9 +86,9 @@ pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
 pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
     use crate::seeded;
     match bug {
-        Bug::DisconnectTakesAll => seeded::has(seeded::Bug::OneTakesAll),
-        Bug::NoGrace => seeded::has(seeded::Bug::NoGrace),
-        Bug::GraceNeverEnds => seeded::has(seeded::Bug::DeadStay),
+        Bug::DisconnectTakesAll => seeded::is_enabled(seeded::Bug::OneTakesAll),
+        Bug::NoGrace => seeded::is_enabled(seeded::Bug::NoGrace),
+        Bug::GraceNeverEnds => seeded::is_enabled(seeded::Bug::DeadStay),
         _ => false,
     }
 }

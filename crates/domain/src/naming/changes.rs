@@ -13,14 +13,14 @@ const RETAINED_REMOVALS_MAX: usize = 100_000;
 const PRUNE_BATCH_SIZE: usize = 2_000;
 
 /// Number of buckets in a digest. About 2 KB are enough to compare a million records.
-pub const BUCKETS: usize = 256;
+pub const BUCKET_COUNT: usize = 256;
 
 /// Index of this node's records by their newest change. Each record appears once.
 ///
 /// A peer needs the newest change of each record after the revision that it has acknowledged. That never exceeds the
 /// number of records and removals, so no per-peer queue is needed.
 #[derive(Debug, Default)]
-pub(super) struct Changes {
+pub(super) struct RecordChangelog {
     newest: Revision,
     by_revision: BTreeMap<Revision, RecordChange>,
     /// Revisions that are removals.
@@ -38,9 +38,9 @@ pub(super) enum RecordChange {
     Gone(Box<RecordKey>),
 }
 
-impl Changes {
+impl RecordChangelog {
     /// Revision of the newest change.
-    pub(super) fn newest(&self) -> Revision {
+    pub(super) fn newest_revision(&self) -> Revision {
         self.newest
     }
 
@@ -65,7 +65,7 @@ impl Changes {
         if self.gone.len() > RETAINED_REMOVALS_MAX
             && let Some(oldest) = self.gone.first().copied()
         {
-            self.forget(oldest);
+            self.discard_removal(oldest);
         }
     }
 
@@ -78,18 +78,18 @@ impl Changes {
             .copied()
             .collect();
         for revision in confirmed {
-            self.forget(revision);
+            self.discard_removal(revision);
         }
     }
 
-    fn forget(&mut self, revision: Revision) {
+    fn discard_removal(&mut self, revision: Revision) {
         self.by_revision.remove(&revision);
         self.gone.remove(&revision);
         self.forgotten = self.forgotten.max(revision);
     }
 
     /// Returns the changes after `known`, in order; `None` if any later removal has been discarded.
-    pub(super) fn changes_after(
+    pub(super) fn changes_since_revision(
         &self,
         known: Revision,
     ) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
@@ -101,7 +101,7 @@ impl Changes {
     }
 
     /// Records whose newest change is after `from` and not after `through`, in order.
-    pub(super) fn written_within(
+    pub(super) fn records_in_revision_range(
         &self,
         from: Revision,
         through: Revision,
@@ -118,11 +118,11 @@ impl Changes {
 /// Checksums of the records of an origin, one for each bucket of services. They are XOR sums: the order of records does
 /// not matter, and adding a record a second time removes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Digest(Box<[u64; BUCKETS]>);
+pub struct Digest(Box<[u64; BUCKET_COUNT]>);
 
 impl Default for Digest {
     fn default() -> Digest {
-        Digest(Box::new([0; BUCKETS]))
+        Digest(Box::new([0; BUCKET_COUNT]))
     }
 }
 
@@ -135,12 +135,12 @@ impl Digest {
     }
 
     /// One sum for each bucket.
-    pub fn sums(&self) -> &[u64; BUCKETS] {
+    pub fn sums(&self) -> &[u64; BUCKET_COUNT] {
         &self.0
     }
 
     /// Buckets whose sums differ from those of another digest.
-    pub fn mismatched_buckets(&self, sums: &[u64; BUCKETS]) -> Vec<usize> {
+    pub fn mismatched_buckets(&self, sums: &[u64; BUCKET_COUNT]) -> Vec<usize> {
         let pairs = self.0.iter().zip(sums).enumerate();
         pairs
             .filter(|(_, (ours, theirs))| ours != theirs)
@@ -150,9 +150,9 @@ impl Digest {
 }
 
 /// The bucket of a service; the same on every node.
-pub fn bucket_of(service: &crate::model::ServiceKey) -> usize {
+pub fn bucket_index(service: &crate::model::ServiceKey) -> usize {
     let hash = xxhash_rust::xxh3::xxh3_64(service.as_bytes());
-    usize::try_from(hash % BUCKETS as u64).unwrap_or_default()
+    usize::try_from(hash % BUCKET_COUNT as u64).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -171,12 +171,12 @@ mod tests {
 
     #[test]
     fn record_is_indexed_by_newest_change() {
-        let mut changes = Changes::default();
+        let mut changes = RecordChangelog::default();
         let first = changes.record_write(RecordId(1), None);
         changes.record_write(RecordId(2), None);
         let again = changes.record_write(RecordId(1), Some(first));
         changes.record_removal(key(1), again);
-        let all: Vec<_> = changes.changes_after(Revision(0)).unwrap().collect();
+        let all: Vec<_> = changes.changes_since_revision(Revision(0)).unwrap().collect();
         assert_eq!(
             all,
             [
@@ -184,24 +184,24 @@ mod tests {
                 (Revision(4), &RecordChange::Gone(Box::new(key(1))))
             ]
         );
-        assert_eq!(changes.changes_after(Revision(2)).unwrap().count(), 1);
+        assert_eq!(changes.changes_since_revision(Revision(2)).unwrap().count(), 1);
         changes.prune_acknowledged(Revision(4));
         assert!(
-            changes.changes_after(Revision(2)).is_none(),
+            changes.changes_since_revision(Revision(2)).is_none(),
             "who missed it hears everything"
         );
-        assert_eq!(changes.changes_after(Revision(4)).unwrap().count(), 0);
+        assert_eq!(changes.changes_since_revision(Revision(4)).unwrap().count(), 0);
     }
 
     #[test]
     fn removals_are_bounded() {
-        let mut changes = Changes::default();
+        let mut changes = RecordChangelog::default();
         for _ in 0..RETAINED_REMOVALS_MAX + 5 {
             let revision = changes.record_write(RecordId(1), None);
             changes.record_removal(key(1), revision);
         }
         assert_eq!(changes.by_revision.len(), RETAINED_REMOVALS_MAX);
-        assert!(changes.changes_after(Revision(9)).is_none());
-        assert!(changes.changes_after(Revision(10)).is_some());
+        assert!(changes.changes_since_revision(Revision(9)).is_none());
+        assert!(changes.changes_since_revision(Revision(10)).is_some());
     }
 }

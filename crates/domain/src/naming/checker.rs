@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// Maximum number of headers in a health check, and maximum total size of its path and headers in bytes.
 const HEADERS_MAX: usize = 16;
-const TEXT_BYTES_MAX: usize = 2_048;
+const PATH_AND_HEADERS_BYTES_MAX: usize = 2_048;
 /// Headers that cannot be configured, because the health check sets them itself or they affect the request framing.
 const RESERVED_HEADERS: [&str; 7] = [
     "host",
@@ -74,13 +74,13 @@ impl Checker {
             "MYSQL" => Ok(Checker::Mysql),
             "HTTP" => {
                 let (path, headers) = (text("path").trim(), text("headers"));
-                if path.len() + headers.len() > TEXT_BYTES_MAX {
+                if path.len() + headers.len() > PATH_AND_HEADERS_BYTES_MAX {
                     return Err(InvalidChecker::Part("length"));
                 }
                 Ok(Checker::Http(HttpCheck {
-                    path: http_path(path)?,
-                    headers: http_headers(headers)?,
-                    expected: http_expected(object.get("expectedResponseCode"))?,
+                    path: parse_http_path(path)?,
+                    headers: parse_http_headers(headers)?,
+                    expected: parse_expected_status(object.get("expectedResponseCode"))?,
                 }))
             }
             _ => Err(InvalidChecker::Type(kind.chars().take(32).collect())),
@@ -107,7 +107,7 @@ impl Checker {
     }
 }
 
-fn http_path(path: &str) -> Result<Box<str>, InvalidChecker> {
+fn parse_http_path(path: &str) -> Result<Box<str>, InvalidChecker> {
     if !path.bytes().all(|byte| byte.is_ascii_graphic()) || path.contains('#') {
         return Err(InvalidChecker::Part("path"));
     }
@@ -119,7 +119,7 @@ fn http_path(path: &str) -> Result<Box<str>, InvalidChecker> {
 }
 
 /// Parses headers in the format of Nacos: `name:value|name:value`.
-fn http_headers(headers: &str) -> Result<Headers, InvalidChecker> {
+fn parse_http_headers(headers: &str) -> Result<Headers, InvalidChecker> {
     let wrong = InvalidChecker::Part("headers");
     let mut read = Vec::new();
     for header in headers.split('|').filter(|header| !header.trim().is_empty()) {
@@ -138,7 +138,7 @@ fn http_headers(headers: &str) -> Result<Headers, InvalidChecker> {
     Ok(read)
 }
 
-fn http_expected(code: Option<&Value>) -> Result<u16, InvalidChecker> {
+fn parse_expected_status(code: Option<&Value>) -> Result<u16, InvalidChecker> {
     let code = match code {
         None | Some(Value::Null) => return Ok(200),
         Some(Value::String(text)) => text.trim().parse().ok(),
@@ -202,7 +202,7 @@ mod tests {
         }
         assert!(with("/", &"a:1|".repeat(HEADERS_MAX)).is_ok());
         assert!(with("/", &"a:1|".repeat(HEADERS_MAX + 1)).is_err());
-        assert!(with(&"p".repeat(TEXT_BYTES_MAX + 1), "").is_err());
+        assert!(with(&"p".repeat(PATH_AND_HEADERS_BYTES_MAX + 1), "").is_err());
     }
 
     #[test]

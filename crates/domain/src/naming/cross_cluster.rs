@@ -19,14 +19,14 @@ impl Registry {
         let is_of_kind = |entry: &Entry| match kind {
             Kind::Ephemeral => {
                 let beats = |record: &Record| record.is_live() && record.owner == Owner::Beats;
-                entry.winner().is_some_and(Record::is_live) && entry.records.iter().any(beats)
+                entry.winning_record().is_some_and(Record::is_live) && entry.records.iter().any(beats)
             }
             Kind::Persistent => entry.persistent.is_some(),
         };
         if self.entry(service, there).is_some_and(is_of_kind) {
             return vec![there.clone()];
         }
-        let others = self.in_other_clusters(service, there);
+        let others = self.entries_in_other_clusters(service, there);
         let found = others.filter(|(_, entry)| is_of_kind(entry));
         let found: Vec<Endpoint> = found.map(|(endpoint, _)| endpoint.clone()).collect();
         if found.is_empty() {
@@ -42,7 +42,9 @@ impl Registry {
         if self.instance(service, there).is_some() {
             return there.clone();
         }
-        let mut others = self.in_other_clusters(service, there).map(|(place, _)| place);
+        let mut others = self
+            .entries_in_other_clusters(service, there)
+            .map(|(place, _)| place);
         let found = others.find(|place| self.instance(service, place).is_some());
         found.unwrap_or(there).clone()
     }
@@ -51,7 +53,7 @@ impl Registry {
     /// specifies. Recently deregistered instances also match, so that a late heartbeat does not recreate them. Returns
     /// `there` if nothing matches.
     pub fn heartbeat_target(&self, now_ms: u64, service: &ServiceKey, there: &Endpoint) -> Endpoint {
-        let is_live = |entry: &Entry| entry.winner().is_some_and(Record::is_live);
+        let is_live = |entry: &Entry| entry.winning_record().is_some_and(Record::is_live);
         if self.entry(service, there).is_some_and(is_live) {
             return there.clone();
         }
@@ -62,17 +64,17 @@ impl Registry {
             return found;
         }
         let has_left = |entry: &Entry| {
-            let winner = entry.winner().filter(|winner| !winner.is_live());
+            let winner = entry.winning_record().filter(|winner| !winner.is_live());
             winner.is_some_and(|tombstone| now_ms < tombstone.heard_ms + HEARTBEAT_HOLDOFF_MS)
         };
-        let mut others = self.in_other_clusters(service, there);
+        let mut others = self.entries_in_other_clusters(service, there);
         let left = others.find(|(_, entry)| has_left(entry));
         left.map_or_else(|| there.clone(), |(place, _)| place.clone())
     }
 
     /// Persistent instances with this address in other clusters of the service.
     pub fn persistent_in_other_clusters(&self, service: &ServiceKey, here: &Endpoint) -> Vec<Endpoint> {
-        let others = self.in_other_clusters(service, here);
+        let others = self.entries_in_other_clusters(service, here);
         let persistent = others.filter(|(_, entry)| entry.persistent.is_some());
         persistent.map(|(endpoint, _)| endpoint.clone()).collect()
     }
@@ -102,7 +104,7 @@ impl Registry {
                 .map_or_else(Vec::new, |entry| self.own_connections(entry));
             self.events.extend(asked.into_iter().map(RegistryEvent::Covered));
         } else {
-            self.remove_own(now_ms, service, endpoint, &Owner::Beats);
+            self.remove_own_record(now_ms, service, endpoint, &Owner::Beats);
         }
     }
 
@@ -111,9 +113,10 @@ impl Registry {
     pub fn remove_from_other_clusters(&mut self, now_ms: u64, service: &ServiceKey, here: &Endpoint) {
         let beats_alone = |entry: &Entry| {
             let mut live = entry.records.iter().filter(|record| record.is_live());
-            entry.winner().is_some_and(Record::is_live) && live.all(|record| record.owner == Owner::Beats)
+            entry.winning_record().is_some_and(Record::is_live)
+                && live.all(|record| record.owner == Owner::Beats)
         };
-        let others = self.in_other_clusters(service, here);
+        let others = self.entries_in_other_clusters(service, here);
         let left = others.filter(|(_, entry)| beats_alone(entry));
         let left: Vec<Endpoint> = left.map(|(endpoint, _)| endpoint.clone()).collect();
         for endpoint in left {
@@ -124,7 +127,7 @@ impl Registry {
     /// Returns the entries with the same address in other clusters. Endpoints are sorted by address first, so the cost
     /// depends on the number of matches and not on the size of the service. An IPv6 address requires a full scan,
     /// because its other spellings also match and can sort anywhere.
-    fn in_other_clusters<'a>(
+    fn entries_in_other_clusters<'a>(
         &'a self,
         service: &ServiceKey,
         here: &'a Endpoint,

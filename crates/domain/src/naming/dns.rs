@@ -18,12 +18,12 @@ use crate::model::dns::{self, Namespaces};
 
 pub(super) use self::index::DnsIndex;
 use self::index::{ExclusionReason, NameForm, Resolution};
-pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_order_for};
+pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client};
 use super::registry::Registry;
 
 /// The prefix of a service name in an SRV query (RFC 2782), and the prefix of the intermediate name.
-const SERVICE_AND_PROTOCOL: &str = "_http._tcp.";
-const PROTOCOL: &str = "_tcp.";
+const SRV_SERVICE_PREFIX: &str = "_http._tcp.";
+const SRV_PROTOCOL_PREFIX: &str = "_tcp.";
 
 /// The default group in a name, and its spelling for host names (RFC 1123).
 const DEFAULT_GROUP: &str = "default_group";
@@ -71,38 +71,43 @@ impl Registry {
         }
         let mut index = DnsIndex::new(namespaces.clone());
         for key in self.services.names().iter().filter(|key| self.is_listed(key)) {
-            index.set(key, true);
+            index.set_service_exists(key, true);
         }
         self.listed.dns = Some(Box::new(index));
     }
 
     /// Resolves a DNS name. Only the first query after a change iterates over the instances of a service.
     pub fn dns_entry(&mut self, name: &str) -> DnsEntry {
-        if let Some(rest) = name.strip_prefix(SERVICE_AND_PROTOCOL)
-            && let DnsEntry::Service(service) = self.plain_entry(rest)
+        if let Some(rest) = name.strip_prefix(SRV_SERVICE_PREFIX)
+            && let DnsEntry::Service(service) = self.resolve_with_group_alias(rest)
         {
             return DnsEntry::Ports(service);
         }
-        match (self.plain_entry(name), name.strip_prefix(PROTOCOL)) {
-            (DnsEntry::Missing, Some(rest)) if matches!(self.plain_entry(rest), DnsEntry::Service(_)) => {
+        match (
+            self.resolve_with_group_alias(name),
+            name.strip_prefix(SRV_PROTOCOL_PREFIX),
+        ) {
+            (DnsEntry::Missing, Some(rest))
+                if matches!(self.resolve_with_group_alias(rest), DnsEntry::Service(_)) =>
+            {
                 DnsEntry::Above
             }
             (entry, _) => entry,
         }
     }
 
-    fn plain_entry(&mut self, name: &str) -> DnsEntry {
-        let entry = self.literal_entry(name);
+    fn resolve_with_group_alias(&mut self, name: &str) -> DnsEntry {
+        let entry = self.resolve_literal_name(name);
         if matches!(entry, DnsEntry::Service(_)) {
             return entry;
         }
-        match without_alias(name).map(|name| self.literal_entry(&name)) {
+        match expand_group_alias(name).map(|name| self.resolve_literal_name(&name)) {
             None | Some(DnsEntry::Missing) => entry,
             Some(aliased) => aliased,
         }
     }
 
-    fn literal_entry(&mut self, name: &str) -> DnsEntry {
+    fn resolve_literal_name(&mut self, name: &str) -> DnsEntry {
         let (services, index) = (&self.services, self.listed.dns.as_deref_mut());
         let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
             return DnsEntry::Missing;
@@ -141,13 +146,13 @@ impl Registry {
         let names = NameForm::ALL
             .into_iter()
             .rev()
-            .filter_map(|form| form.name_of(key));
+            .filter_map(|form| form.service_dns_name(key));
         let mut why = DnsNameError::Length;
         for name in names.filter(|name| name.len() <= length_max) {
             let is_reserved = dns::strip_address_suffix(&name).is_some();
-            let ports_of = name.strip_prefix(SERVICE_AND_PROTOCOL);
-            let other = ports_of.and_then(|rest| index.owner(rest));
-            why = match other.or_else(|| index.owner(&name)) {
+            let ports_of = name.strip_prefix(SRV_SERVICE_PREFIX);
+            let other = ports_of.and_then(|rest| index.owning_service(rest));
+            why = match other.or_else(|| index.owning_service(&name)) {
                 _ if is_reserved => DnsNameError::Reserved,
                 Some(owner) if owner == key => return Ok(name),
                 Some(owner) if !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()) => {
@@ -164,22 +169,23 @@ impl Registry {
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
         let index = self.listed.dns.as_deref()?;
         let full = NameForm::Full
-            .name_of(key)
+            .service_dns_name(key)
             .filter(|name| name.len() <= length_max)?;
-        if index.owner(&full) != Some(key)
+        if index.owning_service(&full) != Some(key)
             || dns::strip_address_suffix(&full).is_some()
-            || full.starts_with(SERVICE_AND_PROTOCOL)
+            || full.starts_with(SRV_SERVICE_PREFIX)
         {
             return None;
         }
-        let aliased = with_group(&full, DEFAULT_GROUP, DEFAULT_GROUP_ALIAS);
-        let is_free =
-            |name: &String| index.owner(name).is_none() && without_alias(name).as_ref() == Some(&full);
+        let aliased = replace_group_label(&full, DEFAULT_GROUP, DEFAULT_GROUP_ALIAS);
+        let is_free = |name: &String| {
+            index.owning_service(name).is_none() && expand_group_alias(name).as_ref() == Some(&full)
+        };
         Some(aliased.filter(is_free).unwrap_or(full))
     }
 
     /// Returns the service that shadows the shortest name of this one, if it differs in more than case.
-    pub fn dns_shadowed_by(&self, key: &ServiceKey) -> Option<&ServiceKey> {
+    pub fn dns_shadowing_service(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
             .listed
             .dns
@@ -188,25 +194,29 @@ impl Registry {
         let shortest = NameForm::ALL
             .into_iter()
             .rev()
-            .find_map(|form| form.name_of(key))?;
+            .find_map(|form| form.service_dns_name(key))?;
         index
-            .owner(&shortest)
+            .owning_service(&shortest)
             .filter(|owner| !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }
 
     /// The other services whose names differ from that of this one only in case.
     pub fn dns_case_conflicts<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
-        let same = self.listed.dns.iter().flat_map(|index| index.with_name_of(key));
+        let same = self
+            .listed
+            .dns
+            .iter()
+            .flat_map(|index| index.services_with_same_name(key));
         same.filter(move |other| *other != key && other.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }
 }
 
-fn without_alias(name: &str) -> Option<String> {
-    with_group(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
+fn expand_group_alias(name: &str) -> Option<String> {
+    replace_group_label(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
 }
 
 /// Replaces the label in the group position: the second to last, or else the last.
-fn with_group(name: &str, group: &str, replacement: &str) -> Option<String> {
+fn replace_group_label(name: &str, group: &str, replacement: &str) -> Option<String> {
     if !name.contains(group) {
         return None;
     }

@@ -1,7 +1,7 @@
 //! Expiry of instances, tombstones and empty services.
 
 use super::bugs::{Bug, is_bug_enabled};
-use super::changes::BUCKETS;
+use super::changes::BUCKET_COUNT;
 use super::record::{Body, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
@@ -42,7 +42,7 @@ impl Registry {
     /// Marks instances without heartbeats as unhealthy, removes them later, and drops old tombstones. Must be called
     /// about every 100 ms. Returns true if more work is due, in which case it should be called again soon.
     pub fn tick(&mut self, now_ms: u64) -> bool {
-        self.expire_adopted(now_ms);
+        self.expire_adopted_records(now_ms);
         let due = self.timers.take_due(now_ms, DEADLINES_PER_TICK);
         let more = due.len() == DEADLINES_PER_TICK;
         for timer in due {
@@ -61,8 +61,8 @@ impl Registry {
     /// Removes all expired empty services and releases memory left over from a burst. This visits every service. A
     /// caller that must not block that long should call [`Registry::sweep_bucket`] for each bucket and then
     /// [`Registry::shrink`].
-    pub fn sweep(&mut self, now_ms: u64) {
-        for bucket in 0..BUCKETS {
+    pub fn sweep_empty_services(&mut self, now_ms: u64) {
+        for bucket in 0..BUCKET_COUNT {
             self.sweep_bucket(now_ms, bucket);
         }
         self.shrink();
@@ -86,7 +86,7 @@ impl Registry {
     /// Returns the start time for the deadlines of a record: its last activity, or the last
     /// [`Registry::renew_deadlines`].
     fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
-        let renewed = record.is_live() && entry.winner().is_some_and(Record::is_live);
+        let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
         match renewed {
             true => record.heard_ms.max(self.renewed_ms),
             false => record.heard_ms,
@@ -113,7 +113,7 @@ impl Registry {
         let from_ms = self.deadline_start_ms(entry, record);
         let again_ms = match self.expiry_action(now_ms, from_ms, record) {
             ExpiryAction::Later(at_ms) => at_ms,
-            ExpiryAction::Gone => return self.remove_own(now_ms, &service, &endpoint, &Owner::Beats),
+            ExpiryAction::Gone => return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Beats),
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
                 if is_bug_enabled(Bug::TimerDrawsStamp) {
@@ -125,7 +125,7 @@ impl Registry {
                     instance,
                     healthy: false,
                 };
-                self.write_own(now_ms, &service, &endpoint, &Owner::Beats, stamp, body);
+                self.write_own_record(now_ms, &service, &endpoint, &Owner::Beats, stamp, body);
                 at_ms
             }
         };
@@ -141,7 +141,7 @@ impl Registry {
                 record: id,
                 at_ms: again_ms,
             };
-            self.timers.set(again_ms, timer);
+            self.timers.schedule(again_ms, timer);
         }
     }
 

@@ -39,14 +39,14 @@ impl Registry {
             .filter(|record| record.is_live());
         let (own, others): (Vec<&Record>, Vec<&Record>) =
             live.partition(|record| record.origin == me && record.owner == owner);
-        let said = own.first().map(|record| record.stamp);
+        let output = own.first().map(|record| record.stamp);
         let lives_here = |record: &Record| record.origin == me && !self.is_retained(record);
         let stays = others
             .iter()
-            .any(|record| lives_here(record) || said.is_some_and(|said| record.stamp > said));
+            .any(|record| lives_here(record) || output.is_some_and(|output| record.stamp > output));
         if stays {
-            self.remove_own(now_ms, service, endpoint, &owner);
-        } else if said.is_some() || !others.is_empty() {
+            self.remove_own_record(now_ms, service, endpoint, &owner);
+        } else if output.is_some() || !others.is_empty() {
             self.deregister(now_ms, service, endpoint);
         }
         let asked = self

@@ -28,7 +28,10 @@ impl Registry {
         let seen = self.instance(service, endpoint)?;
         let entry = self.entry(service, endpoint)?;
         let is_beaten = |record: &&Record| record.origin == self.me && record.owner == Owner::Beats;
-        let beaten = entry.winner().filter(|_| seen.ephemeral).filter(is_beaten);
+        let beaten = entry
+            .winning_record()
+            .filter(|_| seen.ephemeral)
+            .filter(is_beaten);
         Some(HealthDetails {
             healthy: seen.healthy,
             since_ms: entry.health_since_ms.map(NonZeroU64::get),
@@ -36,7 +39,7 @@ impl Registry {
         })
     }
 
-    pub(super) fn forget_health_since(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
+    pub(super) fn clear_health_change_time(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
         let service = self.services.get_mut(service);
         if let Some(entry) = service.and_then(|service| service.entries.get_mut(endpoint)) {
             entry.health_since_ms = None;
@@ -61,7 +64,7 @@ impl Entry {
 
     /// Whether the instance was replicated from another node, in which case it may have been registered long ago.
     fn is_from_peer(&self) -> bool {
-        match self.winner() {
+        match self.winning_record() {
             Some(winner) => winner.id == RecordId::NONE,
             None => self.persistent.is_none() && self.copy.is_some(),
         }
@@ -75,7 +78,7 @@ mod tests {
     use super::*;
     use crate::model::NamespaceId;
     use crate::naming::{
-        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, Replicated, Revision, StampClock,
+        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision, StampClock,
         StoredInstance,
     };
 
@@ -91,7 +94,7 @@ mod tests {
         Endpoint::new("10.0.0.1", 80, "")
     }
 
-    fn details_of(registry: &Registry) -> HealthDetails {
+    fn instance_health_details(registry: &Registry) -> HealthDetails {
         let facts = registry.health_details(&service(), &endpoint());
         facts.expect("an instance")
     }
@@ -109,9 +112,9 @@ mod tests {
         );
         assert_eq!(taken, Ok(()));
         let mut replicate = |here: &Registry, now_ms: u64| {
-            let batch = here.batch(Revision::default(), 9).expect("all changes");
-            there.apply(now_ms, batch).expect("they follow");
-            details_of(&there)
+            let batch = here.change_batch(Revision::default(), 9).expect("all changes");
+            there.apply_batch(now_ms, batch).expect("they follow");
+            instance_health_details(&there)
         };
         assert_eq!(replicate(&here, 12).since_ms, None, "it may be older");
         let beat = here.heartbeat(5_010, &service(), &endpoint(), None);
@@ -121,7 +124,7 @@ mod tests {
             since_ms: Some(10),
             beat_ms: Some(5_010),
         };
-        assert_eq!(details_of(&here), beaten);
+        assert_eq!(instance_health_details(&here), beaten);
         let late_ms = 5_010 + HEARTBEAT_TIMEOUT_MS;
         here.tick(late_ms);
         let failing = HealthDetails {
@@ -129,7 +132,7 @@ mod tests {
             since_ms: Some(late_ms),
             beat_ms: Some(5_010),
         };
-        assert_eq!(details_of(&here), failing);
+        assert_eq!(instance_health_details(&here), failing);
         let copied = HealthDetails {
             since_ms: Some(late_ms + 3),
             beat_ms: None,
@@ -140,7 +143,7 @@ mod tests {
 
     #[test]
     fn instance_loaded_from_state_has_no_health_history() {
-        let instance = |healthy| Replicated::Instance {
+        let instance = |healthy| ReplicatedNamingValue::Instance {
             service: service(),
             endpoint: endpoint(),
             set: Some(StoredInstance {
@@ -150,18 +153,22 @@ mod tests {
         };
         let mut registry = registry(1);
         registry.replace_replicated(5, [instance(true)]);
-        assert_eq!(details_of(&registry).since_ms, None);
+        assert_eq!(instance_health_details(&registry).since_ms, None);
         registry.apply_replicated(7, &instance(false));
         registry.apply_replicated(8, &instance(false));
-        assert_eq!(details_of(&registry).since_ms, Some(7));
+        assert_eq!(instance_health_details(&registry).since_ms, Some(7));
         registry.replace_replicated(9, [instance(false)]);
-        assert_eq!(details_of(&registry).since_ms, Some(7), "nothing has changed");
+        assert_eq!(
+            instance_health_details(&registry).since_ms,
+            Some(7),
+            "nothing has changed"
+        );
         registry.replace_replicated(10, [instance(true)]);
         assert_eq!(
-            details_of(&registry).since_ms,
+            instance_health_details(&registry).since_ms,
             None,
             "it has changed at some time"
         );
-        assert_eq!(details_of(&registry).beat_ms, None);
+        assert_eq!(instance_health_details(&registry).beat_ms, None);
     }
 }

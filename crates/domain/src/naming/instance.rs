@@ -10,7 +10,7 @@ pub const HEARTBEAT_TIMEOUT_MS: u64 = 15_000;
 pub const DELETE_TIMEOUT_MS: u64 = 30_000;
 /// Upper limit for client-set heartbeat intervals and timeouts, in milliseconds: one day. Otherwise a dead instance
 /// could stay for years.
-const PRESERVED_MAX_MS: u64 = 24 * 3_600 * 1_000;
+const CLIENT_TIMEOUT_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// Metadata keys that change the behaviour of the server (contract of Nacos 1.x to 3.x).
 pub mod preserved {
@@ -27,10 +27,10 @@ pub mod preserved {
 /// Metadata of an instance, a cluster or a service, sorted by unique key. Empty metadata does not allocate, and clones
 /// share memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Metadata(Option<Arc<[Pair]>>);
+pub struct Metadata(Option<Arc<[MetadataEntry]>>);
 
 /// A key-value pair.
-type Pair = (Box<str>, Box<str>);
+type MetadataEntry = (Box<str>, Box<str>);
 
 impl Metadata {
     /// Returns the value for a key.
@@ -58,16 +58,16 @@ impl Metadata {
 
     /// Parses the value for a key as a duration in milliseconds. Anything other than a positive number is treated as
     /// absent.
-    fn millis(&self, name: &str) -> Option<u64> {
+    fn get_duration_ms(&self, name: &str) -> Option<u64> {
         let millis: u64 = self.get(name)?.trim().parse().ok()?;
-        (millis > 0).then(|| millis.min(PRESERVED_MAX_MS))
+        (millis > 0).then(|| millis.min(CLIENT_TIMEOUT_MAX_MS))
     }
 }
 
 impl<N: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(N, V)> for Metadata {
     /// If a key occurs more than once, the last value wins.
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Metadata {
-        let mut sorted: Vec<Pair> = pairs
+        let mut sorted: Vec<MetadataEntry> = pairs
             .into_iter()
             .map(|(name, value)| (name.into(), value.into()))
             .collect();
@@ -109,18 +109,18 @@ impl Instance {
 
     /// The heartbeat interval requested by the client, in milliseconds; `None` for the server default.
     pub fn heartbeat_interval_ms(&self) -> Option<u64> {
-        self.metadata.millis(preserved::HEARTBEAT_INTERVAL)
+        self.metadata.get_duration_ms(preserved::HEARTBEAT_INTERVAL)
     }
 
     /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
     pub fn heartbeat_timeout_ms(&self) -> u64 {
-        let asked = self.metadata.millis(preserved::HEARTBEAT_TIMEOUT);
+        let asked = self.metadata.get_duration_ms(preserved::HEARTBEAT_TIMEOUT);
         asked.unwrap_or(HEARTBEAT_TIMEOUT_MS)
     }
 
     /// Time without heartbeats after which the instance is removed, in milliseconds.
     pub fn delete_timeout_ms(&self) -> u64 {
-        let asked = self.metadata.millis(preserved::DELETE_TIMEOUT);
+        let asked = self.metadata.get_duration_ms(preserved::DELETE_TIMEOUT);
         asked.unwrap_or(DELETE_TIMEOUT_MS)
     }
 }
@@ -172,6 +172,6 @@ mod tests {
             (15_000, 30_000)
         );
         let for_ever = with(&[(preserved::DELETE_TIMEOUT, "99999999999999")]);
-        assert_eq!(for_ever.delete_timeout_ms(), PRESERVED_MAX_MS);
+        assert_eq!(for_ever.delete_timeout_ms(), CLIENT_TIMEOUT_MAX_MS);
     }
 }

@@ -13,7 +13,7 @@ const RECORD_BYTES: usize = 480;
 /// Memory of a service without its instances, in bytes.
 const SERVICE_BYTES: usize = 1_200;
 /// Memory overhead of a metadata entry, excluding its key and value strings, in bytes.
-const PAIR_BYTES: usize = 64;
+const METADATA_ENTRY_BYTES: usize = 64;
 
 impl Registry {
     /// Approximate memory of all services and instances, in bytes.
@@ -30,7 +30,7 @@ impl Registry {
     /// as many as it needs to own `own_min` records, whichever is greater.
     pub fn remaining_capacity(&self, own_min: usize) -> usize {
         let by_memory = self.bytes_max.saturating_sub(self.bytes()) / RECORD_BYTES;
-        by_memory.max(own_min.saturating_sub(self.own_records()))
+        by_memory.max(own_min.saturating_sub(self.own_record_count()))
     }
 
     /// Returns [`Registry::remaining_capacity`] in bytes.
@@ -43,18 +43,20 @@ impl Entry {
     /// Approximate memory usage of this entry, in bytes.
     pub(super) fn bytes(&self) -> usize {
         let records = self.records.iter().map(|record| match &record.body {
-            Body::Live { instance, .. } => bytes_of(instance),
+            Body::Live { instance, .. } => instance_memory_bytes(instance),
             Body::Tombstone { .. } => RECORD_BYTES,
         });
         let others = self.persistent.iter().chain(self.copy.as_deref());
-        records.chain(others.map(|other| bytes_of(&other.instance))).sum()
+        records
+            .chain(others.map(|other| instance_memory_bytes(&other.instance)))
+            .sum()
     }
 }
 
-fn bytes_of(instance: &Instance) -> usize {
+fn instance_memory_bytes(instance: &Instance) -> usize {
     let pairs = instance.metadata.iter();
     let metadata: usize = pairs
-        .map(|(name, value)| PAIR_BYTES + name.len() + value.len())
+        .map(|(name, value)| METADATA_ENTRY_BYTES + name.len() + value.len())
         .sum();
     RECORD_BYTES + metadata
 }

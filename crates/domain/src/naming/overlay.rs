@@ -58,7 +58,7 @@ pub struct InstanceOverride {
 
 impl InstanceOverride {
     /// The instance as readers see it, with these settings applied.
-    pub fn apply_to(&self, instance: &Arc<Instance>) -> Arc<Instance> {
+    pub fn apply_to_instance(&self, instance: &Arc<Instance>) -> Arc<Instance> {
         if *self == InstanceOverride::default() {
             return Arc::clone(instance);
         }
@@ -78,7 +78,7 @@ impl InstanceOverride {
     }
 
     /// Returns these overrides with a patch applied.
-    pub fn patched(&self, patch: &OverridePatch) -> InstanceOverride {
+    pub fn with_patch(&self, patch: &OverridePatch) -> InstanceOverride {
         let mut hidden = self.hidden.clone();
         let metadata = match &patch.metadata {
             MetadataPatch::Keep => self.metadata.clone(),
@@ -110,7 +110,7 @@ impl InstanceOverride {
     }
 
     /// Total length of all keys and values, in bytes.
-    pub fn text_bytes(&self) -> usize {
+    pub fn metadata_bytes(&self) -> usize {
         let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
         pairs.sum::<usize>() + self.hidden.iter().map(|name| name.len()).sum::<usize>()
     }
@@ -147,7 +147,7 @@ pub enum MetadataPatch {
 
 /// All settings of a service, its clusters and its instances.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Overlay {
+pub struct OperatorSettings {
     /// Settings of the service; `None` if it was created implicitly by a registration.
     pub service: Option<ServiceMetadata>,
     /// Settings of its clusters, by name.
@@ -171,7 +171,7 @@ mod tests {
             ..Instance::default()
         });
         let seen = |set: &InstanceOverride| {
-            let over = set.apply_to(&instance);
+            let over = set.apply_to_instance(&instance);
             over.metadata
                 .iter()
                 .map(|(name, value)| format!("{name}={value}"))
@@ -182,29 +182,29 @@ mod tests {
             metadata,
             ..OverridePatch::default()
         };
-        let merged = plain.patched(&patch(MetadataPatch::Merge(
+        let merged = plain.with_patch(&patch(MetadataPatch::Merge(
             [("b", "3"), ("c", "4")].into_iter().collect(),
         )));
         assert_eq!(seen(&merged), ["a=1", "b=3", "c=4"]);
-        let less = merged.patched(&patch(MetadataPatch::Remove(names(&["a", "c"]))));
+        let less = merged.with_patch(&patch(MetadataPatch::Remove(names(&["a", "c"]))));
         assert_eq!(seen(&less), ["b=3"]);
-        let again = less.patched(&patch(MetadataPatch::Merge([("a", "5")].into_iter().collect())));
+        let again = less.with_patch(&patch(MetadataPatch::Merge([("a", "5")].into_iter().collect())));
         assert_eq!(seen(&again), ["a=5", "b=3"]);
         assert_eq!(again.hidden, names(&["c"]));
-        let set = less.patched(&patch(MetadataPatch::Set([("d", "6")].into_iter().collect())));
+        let set = less.with_patch(&patch(MetadataPatch::Set([("d", "6")].into_iter().collect())));
         assert_eq!(seen(&set), ["a=1", "b=2", "d=6"]);
-        assert_eq!(set.text_bytes(), 2);
+        assert_eq!(set.metadata_bytes(), 2);
     }
 
     #[test]
     fn patch_preserves_unspecified_fields() {
-        let set = InstanceOverride::default().patched(&OverridePatch {
+        let set = InstanceOverride::default().with_patch(&OverridePatch {
             weight: Some(3.0),
             enabled: Some(false),
             until_ms: Some(9),
             ..OverridePatch::default()
         });
-        let next = set.patched(&OverridePatch {
+        let next = set.with_patch(&OverridePatch {
             weight: Some(4.0),
             ..OverridePatch::default()
         });
@@ -212,7 +212,7 @@ mod tests {
             (next.weight, next.enabled, next.until_ms),
             (Some(4.0), Some(false), Some(9))
         );
-        let back = next.patched(&OverridePatch {
+        let back = next.with_patch(&OverridePatch {
             enabled: Some(true),
             ..OverridePatch::default()
         });

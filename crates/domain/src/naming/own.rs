@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, is_bug_enabled};
-use super::changes::bucket_of;
+use super::changes::bucket_index;
 use super::expiry::TIMER_MAX_MS;
 use super::record::{Body, Owner, Record, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
@@ -15,7 +15,7 @@ use super::wheel::TimerWheel;
 
 impl Registry {
     /// Number of records of this node, including tombstones.
-    pub fn own_records(&self) -> usize {
+    pub fn own_record_count(&self) -> usize {
         self.own.len()
     }
 
@@ -25,7 +25,7 @@ impl Registry {
     }
 
     /// Services in which a connection has registered instances.
-    pub fn services_of(&self, connection: &str) -> Vec<ServiceKey> {
+    pub fn services_of_connection(&self, connection: &str) -> Vec<ServiceKey> {
         let kept = self.connections.get(connection).into_iter().flatten();
         let keys = kept.filter_map(|id| self.own.get(*id));
         let services: BTreeSet<_> = keys.map(|key| &key.service).collect();
@@ -62,7 +62,7 @@ impl Registry {
     }
 
     /// Writes a record of this node with the given stamp.
-    pub(super) fn write_own(
+    pub(super) fn write_own_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -72,8 +72,8 @@ impl Registry {
         body: Body,
     ) {
         let me = self.me;
-        let (key, begun) = (service, self.clocks.lists.now(now_ms));
-        let new = || Service::new(key.clone(), now_ms, begun);
+        let (key, started) = (service, self.clocks.lists.now(now_ms));
+        let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let known = service.entries.get_key_value(endpoint);
         let before = known.and_then(|(_, entry)| entry.record(me, owner));
@@ -105,7 +105,7 @@ impl Registry {
             timer_ms: before.map_or(u64::MAX, |record| record.timer_ms),
         };
         self.tombstones += usize::from(!record.is_live());
-        let bucket = bucket_of(key);
+        let bucket = bucket_index(key);
         if let Some(before) = before {
             self.tombstones -= usize::from(!before.is_live());
             self.digest.toggle(bucket, before.digest(key, endpoint));
@@ -124,12 +124,14 @@ impl Registry {
             clock: &mut self.clocks.lists,
             restamped: (!self.is_alone).then_some(&mut self.restamped),
         };
-        shown.edit(now_ms, service, endpoint, stamp, |entry| entry.put(record));
-        self.supersede_retained(now_ms, key, endpoint);
+        shown.edit_entry(now_ms, service, endpoint, stamp, |entry| {
+            entry.upsert_record(record)
+        });
+        self.supersede_retained_record(now_ms, key, endpoint);
     }
 
     /// Removes a record of this node.
-    pub(super) fn remove_own(
+    pub(super) fn remove_own_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -140,7 +142,7 @@ impl Registry {
             return;
         };
         self.tombstones -= usize::from(!record.is_live());
-        let bucket = bucket_of(service);
+        let bucket = bucket_index(service);
         if !is_bug_enabled(Bug::RemovedStaysInDigest) {
             self.digest.toggle(bucket, record.digest(service, endpoint));
         }
@@ -153,7 +155,7 @@ impl Registry {
             kept.remove(&record.id);
         }
         let me = self.me;
-        self.edit(now_ms, service, endpoint, Stamp::default(), |entry| {
+        self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
             entry.records.retain(|record| {
                 record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
             });
@@ -167,6 +169,6 @@ fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
     if at_ms < record.timer_ms {
         record.timer_ms = at_ms;
         let record = record.id;
-        timers.set(at_ms, Timer { record, at_ms });
+        timers.schedule(at_ms, Timer { record, at_ms });
     }
 }

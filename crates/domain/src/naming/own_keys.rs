@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::record::RecordKey;
 
 /// Number of keys in a full block.
-const BLOCK_KEYS: usize = 4_096;
+const KEYS_PER_BLOCK: usize = 4_096;
 
 /// Identifies a record of this node in four bytes. The ID is valid while the record exists and may be reused
 /// afterwards.
@@ -20,16 +20,16 @@ impl RecordId {
     pub(super) const NONE: RecordId = RecordId(u32::MAX);
 
     fn block(self) -> usize {
-        self.0 as usize / BLOCK_KEYS
+        self.0 as usize / KEYS_PER_BLOCK
     }
 
     fn slot(self) -> usize {
-        self.0 as usize % BLOCK_KEYS
+        self.0 as usize % KEYS_PER_BLOCK
     }
 }
 
 #[derive(Debug, Default)]
-pub(super) struct OwnKeys {
+pub(super) struct OwnRecordKeys {
     blocks: Vec<Block>,
     /// Blocks that are not full. The first is filled first, so that the later ones become empty after a burst.
     with_room: BTreeSet<usize>,
@@ -50,7 +50,7 @@ impl Block {
     }
 }
 
-impl OwnKeys {
+impl OwnRecordKeys {
     pub(super) fn add(&mut self, key: RecordKey) -> RecordId {
         let number = self.with_room.first().copied().unwrap_or_else(|| {
             self.with_room.insert(self.blocks.len());
@@ -60,13 +60,13 @@ impl OwnKeys {
         // Cannot panic: blocks are never removed, and every free ID has a slot.
         let block = &mut self.blocks[number];
         let id = block.free.pop().unwrap_or_else(|| {
-            let next = number * BLOCK_KEYS + block.slots.len();
+            let next = number * KEYS_PER_BLOCK + block.slots.len();
             block.slots.push(None);
             // The ID cannot overflow in practice: four billion records would take two TiB of memory.
             RecordId(u32::try_from(next).unwrap_or(u32::MAX))
         });
         block.slots[id.slot()] = Some(key);
-        if block.len() == BLOCK_KEYS {
+        if block.len() == KEYS_PER_BLOCK {
             self.with_room.remove(&number);
         }
         self.len += 1;
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn id_resolves_to_key_until_removed() {
-        let (mut keys, mut random) = (OwnKeys::default(), StdRng::seed_from_u64(1));
+        let (mut keys, mut random) = (OwnRecordKeys::default(), StdRng::seed_from_u64(1));
         let (mut expected, mut ids) = (BTreeMap::new(), Vec::new());
         for share_added in [0.9, 0.3, 0.7, 0.0] {
             for port in 0..20_000 {
@@ -146,7 +146,7 @@ mod tests {
             assert!(
                 keys.blocks
                     .iter()
-                    .all(|block| block.slots.capacity() <= BLOCK_KEYS)
+                    .all(|block| block.slots.capacity() <= KEYS_PER_BLOCK)
             );
         }
         assert_eq!((keys.len(), keys.capacity()), (0, 0));

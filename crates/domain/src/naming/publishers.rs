@@ -27,7 +27,7 @@ impl Registry {
         let entries = found.into_iter().flat_map(|service| &service.entries);
         entries.flat_map(move |(endpoint, entry)| {
             // Skip instances that are hidden by a tombstone.
-            let lives = entry.winner().is_some_and(|winner| winner.is_live());
+            let lives = entry.winning_record().is_some_and(|winner| winner.is_live());
             let records = entry
                 .records
                 .iter()
@@ -61,8 +61,8 @@ mod tests {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
         let connection = Owner::Connection("1_a_2".into());
         for owner in [&Owner::Beats, &connection] {
-            let said = Instance::default();
-            let taken = registry.register(0, owner, &service, &endpoint, said, true);
+            let output = Instance::default();
+            let taken = registry.register(0, owner, &service, &endpoint, output, true);
             assert_eq!(taken, Ok(()));
         }
         let told = |registry: &Registry| {

@@ -16,7 +16,7 @@
 //!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
 //!    reconnecting, and at the latest after [`ADOPTION_MAX_MS`].
 //!
-//! The node can also [hold](Registry::hold) the records of one of its own closed connections. Newer records replace
+//! The node can also [hold](Registry::retain_connection_instances) the records of one of its own closed connections. Newer records replace
 //! them in the same way, but the caller decides when to release them.
 
 use std::collections::{HashMap, HashSet};
@@ -25,7 +25,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, is_bug_enabled};
-use super::changes::BUCKETS;
+use super::changes::BUCKET_COUNT;
 use super::record::{Body, Origin, Owner, Record};
 use super::registry::Registry;
 use super::service::Entry;
@@ -46,7 +46,7 @@ const EARLY_RECONNECT_MS: u64 = 10_000;
 /// receive the removal before the newer record, and show no instance in between.
 const SUPERSEDED_GRACE_MS: u64 = 2_000;
 /// Interval between scans for expired records, in milliseconds.
-const SWEEP_MS: u64 = 1_000;
+const SWEEP_INTERVAL_MS: u64 = 1_000;
 /// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
 const SCAN_BATCH_SIZE: usize = 20_000;
 /// Maximum number of records that are adopted or dropped in one call. Each takes about 3 µs.
@@ -70,7 +70,7 @@ pub(super) struct ReconnectTracker {
     /// Closed connections of this node whose records are being held.
     held: HashSet<Arc<str>>,
     /// Progress of the scan through the records of each lost node.
-    scans: HashMap<Origin, Scan>,
+    scans: HashMap<Origin, AdoptionScan>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
     /// dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,
@@ -97,14 +97,14 @@ struct AdoptedConnection {
 
 /// A scan through all buckets.
 #[derive(Debug)]
-struct Scan {
+struct AdoptionScan {
     bucket: usize,
     /// Value of [`ReconnectTracker::arrivals`] when the scan started.
     arrivals: u64,
 }
 
 /// Extracts the address from a connection ID.
-fn address_of(connection: &str) -> Option<&str> {
+fn address_from_connection_id(connection: &str) -> Option<&str> {
     let (_, rest) = connection.split_once('_')?;
     Some(rest.rsplit_once('_')?.0)
 }
@@ -112,7 +112,7 @@ fn address_of(connection: &str) -> Option<&str> {
 impl Registry {
     /// Records that a client has connected, possibly after losing its previous node.
     pub fn on_client_connected(&mut self, now_ms: u64, connection: &str) {
-        let Some(address) = address_of(connection) else {
+        let Some(address) = address_from_connection_id(connection) else {
             return;
         };
         self.returning.arrivals += 1;
@@ -127,7 +127,9 @@ impl Registry {
     /// Records that a client has subscribed to a service or registered an instance.
     pub fn on_client_restoring(&mut self, now_ms: u64, connection: &str) {
         let addresses = &mut self.returning.addresses;
-        if let Some(known) = address_of(connection).and_then(|address| addresses.get_mut(address)) {
+        if let Some(known) =
+            address_from_connection_id(connection).and_then(|address| addresses.get_mut(address))
+        {
             known.until_ms = known.until_ms.max(now_ms + RESTORE_GAP_MAX_MS);
         }
     }
@@ -137,9 +139,9 @@ impl Registry {
         self.returning.kept.len() + self.returning.held.len()
     }
 
-    /// Holds the instances of a closed connection until each is registered again or [`Registry::release_some`] is
+    /// Holds the instances of a closed connection until each is registered again or [`Registry::release_retained_batch`] is
     /// called.
-    pub fn hold(&mut self, now_ms: u64, connection: &Arc<str>) {
+    pub fn retain_connection_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
         let Some(records) = self.connections.get(connection) else {
             return;
         };
@@ -151,13 +153,13 @@ impl Registry {
         self.returning.held.insert(Arc::clone(connection));
         // The client may have re-registered before its old connection was detected as closed.
         for key in keys {
-            self.supersede_retained(now_ms, &key.service, &key.endpoint);
+            self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
         }
     }
 
     /// Removes some of the instances that are held for a connection. Returns true if more remain.
-    pub fn release_some(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
-        let has_more = self.disconnect_some(now_ms, connection, ADOPTION_BATCH_SIZE);
+    pub fn release_retained_batch(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
+        let has_more = self.disconnect_incrementally(now_ms, connection, ADOPTION_BATCH_SIZE);
         if !has_more {
             self.returning.held.remove(connection);
         }
@@ -165,8 +167,8 @@ impl Registry {
     }
 
     /// True if an instance is only listed because this node holds it.
-    pub fn is_held(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let winner = self.entry(service, endpoint).and_then(Entry::winner);
+    pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
         winner.is_some_and(
             |record| matches!(&record.owner, Owner::Connection(id) if self.returning.held.contains(id)),
         )
@@ -180,17 +182,17 @@ impl Registry {
             return;
         }
         let arrivals = self.returning.arrivals;
-        let first = Scan { bucket: 0, arrivals };
+        let first = AdoptionScan { bucket: 0, arrivals };
         let scan = self.returning.scans.entry(lost).or_insert(first);
-        if scan.bucket == BUCKETS {
+        if scan.bucket == BUCKET_COUNT {
             if scan.arrivals == arrivals {
                 return;
             }
-            *scan = Scan { bucket: 0, arrivals };
+            *scan = AdoptionScan { bucket: 0, arrivals };
         }
         let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
-        while bucket < BUCKETS && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
-            for service in self.services.in_bucket(bucket) {
+        while bucket < BUCKET_COUNT && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
+            for service in self.services.services_in_bucket(bucket) {
                 seen += service.entries.len();
                 let entries = service.entries.iter();
                 let wanted = entries.filter_map(|(endpoint, entry)| {
@@ -211,7 +213,7 @@ impl Registry {
                 let kept = AdoptedConnection { lost, until_ms };
                 self.returning.kept.entry(Arc::clone(id)).or_insert(kept);
             }
-            self.write_own(
+            self.write_own_record(
                 now_ms,
                 &service,
                 &endpoint,
@@ -238,23 +240,23 @@ impl Registry {
         heard_ms: u64,
         entry: &'a Entry,
     ) -> Option<&'a Record> {
-        let record = entry.winner().filter(|record| record.origin == lost)?;
+        let record = entry.winning_record().filter(|record| record.origin == lost)?;
         let (Owner::Connection(id), Body::Live { .. }) = (&record.owner, &record.body) else {
             return None;
         };
-        let address = self.returning.addresses.get(address_of(id)?)?;
+        let address = self.returning.addresses.get(address_from_connection_id(id)?)?;
         let comes_back = address.until_ms > now_ms && address.connected_ms + EARLY_RECONNECT_MS >= heard_ms;
         let is_new = entry.record(self.me, &record.owner).is_none();
         (comes_back && is_new).then_some(record)
     }
 
     /// Drops adopted records whose clients have re-registered or are no longer reconnecting.
-    pub(super) fn expire_adopted(&mut self, now_ms: u64) {
-        if now_ms < self.returning.swept_ms + SWEEP_MS {
+    pub(super) fn expire_adopted_records(&mut self, now_ms: u64) {
+        if now_ms < self.returning.swept_ms + SWEEP_INTERVAL_MS {
             return;
         }
         self.returning.swept_ms = now_ms;
-        self.drop_superseded(now_ms);
+        self.drop_superseded_records(now_ms);
         let ReconnectTracker {
             addresses,
             kept,
@@ -264,7 +266,8 @@ impl Registry {
         addresses.retain(|_, address| address.until_ms > now_ms);
         scans.retain(|lost, _| self.copies.contains_key(lost));
         let is_over = |id: &str, until_ms: u64| {
-            until_ms <= now_ms || address_of(id).is_none_or(|address| !addresses.contains_key(address))
+            until_ms <= now_ms
+                || address_from_connection_id(id).is_none_or(|address| !addresses.contains_key(address))
         };
         let over = kept.iter().filter(|(id, kept)| is_over(id, kept.until_ms));
         let over: Vec<Arc<str>> = over
@@ -272,7 +275,7 @@ impl Registry {
             .take(ADOPTION_BATCH_SIZE)
             .collect();
         for id in over {
-            if self.disconnect_some(now_ms, &id, ADOPTION_BATCH_SIZE) {
+            if self.disconnect_incrementally(now_ms, &id, ADOPTION_BATCH_SIZE) {
                 return;
             }
             self.returning.kept.remove(&id);
@@ -288,15 +291,20 @@ impl Registry {
     }
 
     /// Drops a kept record after any node has reported a newer record of the instance.
-    pub(super) fn supersede_retained(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+    pub(super) fn supersede_retained_record(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) {
         if self.returning.kept.is_empty() && self.returning.held.is_empty() {
             return;
         }
-        let (old, is_ours) = self.superseded(service, endpoint);
+        let (old, is_ours) = self.superseded_record_owners(service, endpoint);
         if is_ours {
             // Peers receive the newer record first, since it is in the same stream.
             for owner in old {
-                self.remove_own(now_ms, service, endpoint, &owner);
+                self.remove_own_record(now_ms, service, endpoint, &owner);
             }
         } else if !old.is_empty() {
             let place = (service.clone(), endpoint.clone());
@@ -305,22 +313,22 @@ impl Registry {
         }
     }
 
-    fn drop_superseded(&mut self, now_ms: u64) {
+    fn drop_superseded_records(&mut self, now_ms: u64) {
         let due = self
             .returning
             .superseded
             .extract_if(|_, due_ms| *due_ms <= now_ms);
         let due: Vec<_> = due.take(ADOPTION_BATCH_SIZE).map(|(place, _)| place).collect();
         for (service, endpoint) in due {
-            for owner in self.superseded(&service, &endpoint).0 {
-                self.remove_own(now_ms, &service, &endpoint, &owner);
+            for owner in self.superseded_record_owners(&service, &endpoint).0 {
+                self.remove_own_record(now_ms, &service, &endpoint, &owner);
             }
         }
     }
 
     /// Returns the owners of the kept records of an instance that are older than its newest record, and whether this
     /// node owns the newest record.
-    fn superseded(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
+    fn superseded_record_owners(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
         let Some(entry) = self.entry(service, endpoint) else {
             return (Vec::new(), false);
         };

@@ -109,7 +109,7 @@ impl Record {
             bytes.extend_from_slice(text.as_bytes());
         };
         text(service.namespace());
-        text(service.grouped());
+        text(service.grouped_name());
         text(&endpoint.ip);
         text(&endpoint.cluster);
         match &self.owner {
@@ -175,8 +175,8 @@ mod tests {
         let live = record(Owner::Connection("17_1.2.3.4_5".into()), live);
         let tombstone = record(Owner::Beats, Body::Tombstone { keep_ms: 7 });
         let digests = [live, tombstone].map(|record| record.digest(&service, &endpoint));
-        assert_eq!(digests, EXPECTED);
+        assert_eq!(digests, EXPECTED_DIGESTS);
     }
 
-    const EXPECTED: [u64; 2] = [1_529_057_447_967_296_417, 16_826_917_015_780_965_578];
+    const EXPECTED_DIGESTS: [u64; 2] = [1_529_057_447_967_296_417, 16_826_917_015_780_965_578];
 }

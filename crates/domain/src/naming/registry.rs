@@ -12,10 +12,10 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, is_bug_enabled};
-use super::changes::{Changes, Digest};
+use super::changes::{Digest, RecordChangelog};
 use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
-use super::own_keys::{OwnKeys, RecordId};
+use super::own_keys::{OwnRecordKeys, RecordId};
 use super::reconnecting::ReconnectTracker;
 use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
 use super::replica::ReplicaState;
@@ -58,7 +58,7 @@ pub enum RegistryEvent {
     /// reverse. Readers see no difference.
     Replaced(ServiceKey),
     /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
-    /// that it is alive, [`Registry::reregister_hidden`] registers the instance again.
+    /// that it is alive, [`Registry::reregister_hidden_instances`] registers the instance again.
     Covered(Arc<str>),
 }
 
@@ -73,7 +73,7 @@ pub enum Kind {
 
 impl Kind {
     /// Converts the `ephemeral` flag of the API.
-    pub fn of(ephemeral: bool) -> Kind {
+    pub fn from_ephemeral(ephemeral: bool) -> Kind {
         match ephemeral {
             true => Kind::Ephemeral,
             false => Kind::Persistent,
@@ -84,7 +84,7 @@ impl Kind {
 /// Error returned when the service contains instances of the other kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("service {service} has {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
-pub struct WrongKind {
+pub struct InstanceKindMismatch {
     /// The service.
     pub service: ServiceKey,
     /// The kind of instances that the service contains.
@@ -124,13 +124,13 @@ pub struct Registry {
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
     /// Keys of this node's records.
-    pub(super) own: OwnKeys,
-    pub(super) changes: Changes,
+    pub(super) own: OwnRecordKeys,
+    pub(super) changes: RecordChangelog,
     pub(super) digest: Digest,
     pub(super) copies: BTreeMap<Origin, ReplicaState>,
     pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
-    /// Services whose stamps (logical timestamps) must be sent to peers; see [`Registry::take_restamped`].
+    /// Services whose stamps (logical timestamps) must be sent to peers; see [`Registry::take_changed_stamps`].
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
     pub(super) is_alone: bool,
@@ -178,8 +178,8 @@ impl Registry {
             services: ServiceTable::default(),
             listed: listed::ServiceIndex::default(),
             connections: HashMap::default(),
-            own: OwnKeys::default(),
-            changes: Changes::default(),
+            own: OwnRecordKeys::default(),
+            changes: RecordChangelog::default(),
             digest: Digest::default(),
             copies: BTreeMap::new(),
             timers: TimerWheel::default(),
@@ -219,7 +219,7 @@ impl Registry {
         endpoint: &Endpoint,
         instance: Instance,
         healthy: bool,
-    ) -> Result<(), WrongKind> {
+    ) -> Result<(), InstanceKindMismatch> {
         self.register_forwarded(
             now_ms,
             owner,
@@ -240,8 +240,8 @@ impl Registry {
         service: &ServiceKey,
         endpoint: &Endpoint,
         registration: Registration,
-    ) -> Result<(), WrongKind> {
-        self.expect_ephemeral(service, std::iter::once(endpoint))?;
+    ) -> Result<(), InstanceKindMismatch> {
+        self.check_accepts_ephemeral(service, std::iter::once(endpoint))?;
         self.register_checked(now_ms, owner, service, endpoint, registration);
         Ok(())
     }
@@ -266,30 +266,30 @@ impl Registry {
         let entry = self.entry(service, endpoint);
         let highest = entry.map(Entry::highest_stamp).unwrap_or_default();
         let wins = |record: &&Record| record.origin == self.me && record.owner == *owner;
-        let winner = entry.and_then(Entry::winner).filter(wins);
+        let winner = entry.and_then(Entry::winning_record).filter(wins);
         if winner.is_some_and(|record| record.body == body && record.stamp >= above) {
             // The registration is unchanged, so only update the time of the last activity.
-            return self.touch(now_ms, service, endpoint, owner);
+            return self.record_activity(now_ms, service, endpoint, owner);
         }
         self.clocks
             .records
             .observe(now_ms, Stamp(above.0.saturating_add(1)));
         let stamp = self.clocks.records.next_stamp(now_ms, highest);
-        self.write_own(now_ms, service, endpoint, owner, stamp, body);
+        self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
     /// Replaces all instances that a connection has registered in a service by this set.
     ///
     /// # Errors
     /// The service contains persistent instances; nothing is changed.
-    pub fn register_set(
+    pub fn register_instance_batch(
         &mut self,
         now_ms: u64,
         connection: &Arc<str>,
         service: &ServiceKey,
         set: Vec<(Endpoint, Instance, bool)>,
-    ) -> Result<(), WrongKind> {
-        self.expect_ephemeral(service, set.iter().map(|(endpoint, ..)| endpoint))?;
+    ) -> Result<(), InstanceKindMismatch> {
+        self.check_accepts_ephemeral(service, set.iter().map(|(endpoint, ..)| endpoint))?;
         let mut gone = self.instances_of_connection(connection, service);
         if !gone.is_empty() {
             let kept: BTreeSet<&Endpoint> = set.iter().map(|(endpoint, _, _)| endpoint).collect();
@@ -318,7 +318,7 @@ impl Registry {
         let own: Vec<Owner> = own.map(|record| record.owner.clone()).collect();
         let known = self.write_tombstone(now_ms, service, endpoint);
         for owner in own {
-            self.remove_own(now_ms, service, endpoint, &owner);
+            self.remove_own_record(now_ms, service, endpoint, &owner);
         }
         known
     }
@@ -345,7 +345,7 @@ impl Registry {
             false => keep_ms.min(TOMBSTONE_MAX_MS),
         };
         if is_bug_enabled(Bug::NoTombstone) {
-            self.remove_own(now_ms, service, endpoint, &Owner::Beats);
+            self.remove_own_record(now_ms, service, endpoint, &Owner::Beats);
         } else {
             let keep_ms = if is_bug_enabled(Bug::TombstoneForgotten) {
                 2_000
@@ -366,7 +366,7 @@ impl Registry {
         endpoint: &Endpoint,
         full: Option<Instance>,
     ) -> HeartbeatResult {
-        let winner = self.entry(service, endpoint).and_then(Entry::winner);
+        let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
         let (instance, fresh) = match winner {
             Some(Record {
                 origin,
@@ -398,7 +398,7 @@ impl Registry {
         };
         let answer = accepted_heartbeat(&instance);
         if fresh {
-            self.touch(now_ms, service, endpoint, &Owner::Beats);
+            self.record_activity(now_ms, service, endpoint, &Owner::Beats);
         } else {
             let body = Body::Live {
                 instance,
@@ -411,11 +411,11 @@ impl Registry {
 
     /// Removes all instances that a closed connection had registered.
     pub fn disconnect(&mut self, now_ms: u64, connection: &Arc<str>) {
-        let _all = self.disconnect_some(now_ms, connection, usize::MAX);
+        let _all = self.disconnect_incrementally(now_ms, connection, usize::MAX);
     }
 
     /// Like [`Registry::disconnect`], but removes at most `count_max` instances. Returns true if more remain.
-    pub fn disconnect_some(&mut self, now_ms: u64, connection: &Arc<str>, count_max: usize) -> bool {
+    pub fn disconnect_incrementally(&mut self, now_ms: u64, connection: &Arc<str>, count_max: usize) -> bool {
         let Some(kept) = self.connections.get(connection) else {
             return false;
         };
@@ -430,7 +430,7 @@ impl Registry {
                 service, endpoint, ..
             }) = self.own.get(id).cloned()
             {
-                self.remove_own(now_ms, &service, &endpoint, &owner);
+                self.remove_own_record(now_ms, &service, &endpoint, &owner);
             }
         }
         more
@@ -438,7 +438,7 @@ impl Registry {
 
     /// Re-registers the instances of a connection that are hidden by tombstones from other nodes. Call this after the
     /// client has proved that it is alive.
-    pub fn reregister_hidden(&mut self, now_ms: u64, connection: &Arc<str>) {
+    pub fn reregister_hidden_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
         let owner = Owner::Connection(Arc::clone(connection));
         for id in self.connections.get(connection).cloned().unwrap_or_default() {
             let Some(RecordKey {
@@ -447,7 +447,7 @@ impl Registry {
             else {
                 continue;
             };
-            let winner = self.entry(&service, &endpoint).and_then(Entry::winner);
+            let winner = self.entry(&service, &endpoint).and_then(Entry::winning_record);
             if winner.is_some_and(Record::is_live) {
                 continue;
             }

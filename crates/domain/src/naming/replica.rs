@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, is_bug_enabled};
-use super::changes::{BUCKETS, Digest, RecordChange, bucket_of};
+use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
 use super::own_keys::RecordId;
 use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
@@ -95,7 +95,7 @@ impl Registry {
 
     /// Revision of this node's newest change.
     pub fn newest_revision(&self) -> Revision {
-        self.changes.newest()
+        self.changes.newest_revision()
     }
 
     /// Digest of this node's records as of its newest revision.
@@ -105,10 +105,10 @@ impl Registry {
 
     /// Returns at most `count_max` changes of this node after the revision `known`. Returns `None` if later removals
     /// have been discarded, in which case entire buckets must be sent.
-    pub fn batch(&self, known: Revision, count_max: usize) -> Option<Batch> {
-        let mut through = self.changes.newest();
+    pub fn change_batch(&self, known: Revision, count_max: usize) -> Option<Batch> {
+        let mut through = self.changes.newest_revision();
         let mut deltas = preallocate_deltas(known, through, count_max);
-        for (revision, change) in self.changes.changes_after(known)? {
+        for (revision, change) in self.changes.changes_since_revision(known)? {
             if deltas.len() == count_max {
                 break;
             }
@@ -134,11 +134,11 @@ impl Registry {
     }
 
     /// Returns at most `count_max` records that this node last wrote after `from` and up to `through`. Used for the
-    /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::batch`], starting at
+    /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::change_batch`], starting at
     /// `through`.
     pub fn initial_sync_batch(&self, from: Revision, mut through: Revision, count_max: usize) -> Batch {
         let mut deltas = preallocate_deltas(from, through, count_max);
-        for (revision, id) in self.changes.written_within(from, through) {
+        for (revision, id) in self.changes.records_in_revision_range(from, through) {
             let Some(key) = self.own.get(id) else { continue };
             deltas.push(self.own_delta(key, revision));
             if deltas.len() == count_max {
@@ -159,32 +159,32 @@ impl Registry {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
         let record = entry.and_then(|entry| entry.record(self.me, &key.owner));
-        delta_of(key.clone(), revision, service, record)
+        record_to_delta(key.clone(), revision, service, record)
     }
 
     pub(super) fn delta(&self, key: RecordKey, revision: Revision, record: Option<&Record>) -> Delta {
         let service = self.services.get(&key.service);
-        delta_of(key, revision, service, record)
+        record_to_delta(key, revision, service, record)
     }
 
     /// Returns the revision up to which this node has all changes of an origin.
-    pub fn floor_of(&self, origin: Origin) -> Revision {
+    pub fn complete_revision(&self, origin: Origin) -> Revision {
         if origin == self.me {
-            return self.changes.newest();
+            return self.changes.newest_revision();
         }
         let copies = self.copies.get(&origin);
         copies.map(|copies| copies.floor).unwrap_or_default()
     }
 
     /// Returns the newest known revision of an origin, even if earlier ones are missing. Never below
-    /// [`Registry::floor_of`].
-    pub fn newest_of(&self, origin: Origin) -> Revision {
+    /// [`Registry::complete_revision`].
+    pub fn newest_origin_revision(&self, origin: Origin) -> Revision {
         let copies = self
             .copies
             .get(&origin)
             .filter(|copies| copies.dropping.is_none());
         let newest = copies.map(|copies| copies.newest).unwrap_or_default();
-        newest.max(self.floor_of(origin))
+        newest.max(self.complete_revision(origin))
     }
 
     /// Returns the other origins whose records this node replicates, each with the revision up to which all its changes
@@ -194,8 +194,8 @@ impl Registry {
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
     }
 
-    /// Digest of the records of an origin as of [`Registry::floor_of`].
-    pub fn digest_of(&self, origin: Origin) -> Option<&Digest> {
+    /// Digest of the records of an origin as of [`Registry::complete_revision`].
+    pub fn origin_digest(&self, origin: Origin) -> Option<&Digest> {
         if origin == self.me {
             return Some(&self.digest);
         }
@@ -206,9 +206,9 @@ impl Registry {
     ///
     /// # Errors
     /// See [`BatchRejected`]; nothing is changed.
-    pub fn apply(&mut self, now_ms: u64, batch: Batch) -> Result<Revision, BatchRejected> {
+    pub fn apply_batch(&mut self, now_ms: u64, batch: Batch) -> Result<Revision, BatchRejected> {
         self.check_remote_origin(batch.origin)?;
-        let floor = self.floor_of(batch.origin);
+        let floor = self.complete_revision(batch.origin);
         if batch.from > floor {
             return Err(BatchRejected::Gap { floor });
         }
@@ -225,7 +225,7 @@ impl Registry {
 
     /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded
     /// operation, so that the forwarding node can show the result to its client before regular replication delivers it.
-    pub fn record_of(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
+    pub fn heartbeat_record_delta(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
         let record = self.own_record(service, endpoint, &Owner::Beats)?;
         let key = RecordKey {
             service: service.clone(),
@@ -235,9 +235,9 @@ impl Registry {
         Some(self.delta(key, record.revision, Some(record)))
     }
 
-    /// Applies a [`Registry::record_of`] from another node ahead of its other changes, if that node is known. The same
+    /// Applies a [`Registry::heartbeat_record_delta`] from another node ahead of its other changes, if that node is known. The same
     /// change arrives again in a batch. Until then, it is offered to other nodes as a change above the floor
-    /// ([`Registry::newest_of`]), so that replicas do not diverge if the origin fails before sending it.
+    /// ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin fails before sending it.
     pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: Delta) {
         let Some(copies) = self
             .copies
@@ -277,7 +277,7 @@ impl Registry {
         copies.floor = Revision::default();
         copies.newest = Revision::default();
         let mut dropped = 0;
-        for bucket in from..BUCKETS {
+        for bucket in from..BUCKET_COUNT {
             if dropped >= DROP_BATCH_SIZE {
                 if let Some(copies) = self.copies.get_mut(&origin) {
                     copies.dropping = Some((bucket, floor));
@@ -318,7 +318,7 @@ impl Registry {
     /// succession, a peer may serve the first change with a higher stamp than the originating node assigns to the
     /// second. A client that switches from the peer to the originating node would ignore the second change as stale. So
     /// nodes exchange their stamps, and each raises its own to the highest.
-    pub fn take_restamped(&mut self) -> Vec<(ServiceKey, Stamp)> {
+    pub fn take_changed_stamps(&mut self) -> Vec<(ServiceKey, Stamp)> {
         let services = std::mem::take(&mut self.restamped);
         let stamped = services.into_iter().filter_map(|key| {
             let service = self.services.get_mut(&key)?;
@@ -329,7 +329,7 @@ impl Registry {
     }
 
     /// Raises the stamp of a service to at least the stamp that a peer has served.
-    pub fn raise_stamp_to(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
+    pub fn raise_to_peer_stamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
         self.clocks.lists.observe(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service) {
             service.stamp = service.stamp.max(stamp);
@@ -400,18 +400,18 @@ impl Registry {
         let digest = record.digest(&key.service, &key.endpoint);
         let copies = self.copies.entry(origin).or_default();
         copies.newest = copies.newest.max(revision);
-        let bucket = bucket_of(&key.service);
+        let bucket = bucket_index(&key.service);
         copies.digest.toggle(bucket, digest);
         match before {
             Some(before) => copies.digest.toggle(bucket, before),
             None => copies.records += 1,
         }
-        self.edit(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
-            entry.put(record)
+        self.edit_entry(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
+            entry.upsert_record(record)
         });
-        self.supersede_retained(now_ms, &key.service, &key.endpoint);
+        self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
         if covers {
-            self.emit_covered(&key.service, &key.endpoint);
+            self.emit_hidden_connection_events(&key.service, &key.endpoint);
         }
     }
 
@@ -422,10 +422,10 @@ impl Registry {
             .map(|record| record.digest(&key.service, &key.endpoint));
         let Some(before) = before else { return };
         if let Some(copies) = self.copies.get_mut(&origin) {
-            copies.digest.toggle(bucket_of(&key.service), before);
+            copies.digest.toggle(bucket_index(&key.service), before);
             copies.records -= 1;
         }
-        self.edit(now_ms, &key.service, &key.endpoint, Stamp::default(), |entry| {
+        self.edit_entry(now_ms, &key.service, &key.endpoint, Stamp::default(), |entry| {
             entry
                 .records
                 .retain(|record| record.origin != origin || record.owner != key.owner);
@@ -434,11 +434,11 @@ impl Registry {
 
     /// Emits [`RegistryEvent::Covered`] for each connection of this node that keeps alive an instance that a tombstone
     /// hides.
-    fn emit_covered(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
+    fn emit_hidden_connection_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
         let Some(entry) = self.entry(service, endpoint) else {
             return;
         };
-        if entry.winner().is_some_and(Record::is_live) {
+        if entry.winning_record().is_some_and(Record::is_live) {
             return;
         }
         let covered: Vec<Arc<str>> = self.own_connections(entry);
@@ -448,7 +448,12 @@ impl Registry {
 }
 
 /// Converts a record to a delta, or to a removal if there is no record.
-fn delta_of(key: RecordKey, revision: Revision, service: Option<&Service>, record: Option<&Record>) -> Delta {
+fn record_to_delta(
+    key: RecordKey,
+    revision: Revision,
+    service: Option<&Service>,
+    record: Option<&Record>,
+) -> Delta {
     Delta {
         key,
         revision,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::changes::{BUCKETS, bucket_of};
-use super::overlay::{ClusterMetadata, InstanceOverride, Overlay, ServiceMetadata};
+use super::changes::{BUCKET_COUNT, bucket_index};
+use super::overlay::{ClusterMetadata, InstanceOverride, OperatorSettings, ServiceMetadata};
 use super::registry::Registry;
 use super::service::StoredInstance;
 use super::stamp::Stamp;
@@ -15,7 +15,7 @@ use super::stamp::Stamp;
 /// The current value of one item of the replicated state; `None` if it was deleted. Applying a value is idempotent, so
 /// a caller may safely repeat it.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Replicated {
+pub enum ReplicatedNamingValue {
     /// Settings of a service.
     Service {
         /// The service.
@@ -83,7 +83,7 @@ pub enum ServiceRejection {
 
 impl Registry {
     /// Sets a persistent instance; `None` removes it.
-    pub fn set_persistent(
+    pub fn set_persistent_instance(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -91,7 +91,7 @@ impl Registry {
         persistent: Option<StoredInstance>,
     ) {
         if persistent.is_some() || self.services.contains_key(service) {
-            self.edit(now_ms, service, endpoint, Stamp::default(), |entry| {
+            self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
                 entry.persistent = persistent;
             });
         }
@@ -105,7 +105,7 @@ impl Registry {
             // The service was deleted, so lists must not show it for the usual minute.
             service.was = None;
         }
-        self.update_overlay(now_ms, service, |overlay| {
+        self.update_operator_settings(now_ms, service, |overlay| {
             let differs = overlay.service != set;
             overlay.service = set;
             differs
@@ -120,7 +120,7 @@ impl Registry {
         cluster: &Arc<str>,
         set: Option<ClusterMetadata>,
     ) {
-        self.update_overlay(now_ms, service, |overlay| {
+        self.update_operator_settings(now_ms, service, |overlay| {
             let differs = overlay.clusters.get(cluster) != set.as_ref();
             match set {
                 Some(set) => overlay.clusters.insert(Arc::clone(cluster), set),
@@ -138,7 +138,7 @@ impl Registry {
         endpoint: &Endpoint,
         set: Option<InstanceOverride>,
     ) {
-        self.update_overlay(now_ms, service, |overlay| {
+        self.update_operator_settings(now_ms, service, |overlay| {
             let differs = overlay.instances.get(endpoint) != set.as_ref();
             match set {
                 Some(set) => overlay.instances.insert(endpoint.clone(), set),
@@ -149,7 +149,12 @@ impl Registry {
     }
 
     /// Applies a change to the settings. `change` returns whether it modified anything.
-    fn update_overlay(&mut self, now_ms: u64, key: &ServiceKey, change: impl FnOnce(&mut Overlay) -> bool) {
+    fn update_operator_settings(
+        &mut self,
+        now_ms: u64,
+        key: &ServiceKey,
+        change: impl FnOnce(&mut OperatorSettings) -> bool,
+    ) {
         if change(&mut self.service_mut(now_ms, key).overlay) {
             self.update_index(key);
             self.notify_changed(now_ms, key, Stamp::default());
@@ -157,25 +162,25 @@ impl Registry {
     }
 
     /// Applies one value of the replicated state.
-    pub fn apply_replicated(&mut self, now_ms: u64, change: &Replicated) {
+    pub fn apply_replicated(&mut self, now_ms: u64, change: &ReplicatedNamingValue) {
         match change {
-            Replicated::Service { service, set } => self.set_service(now_ms, service, set.clone()),
-            Replicated::Cluster {
+            ReplicatedNamingValue::Service { service, set } => self.set_service(now_ms, service, set.clone()),
+            ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
                 set,
             } => self.set_cluster(now_ms, service, cluster, set.clone()),
-            Replicated::Instance {
+            ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
                 set,
-            } => self.set_persistent(now_ms, service, endpoint, set.clone()),
-            Replicated::Copy {
+            } => self.set_persistent_instance(now_ms, service, endpoint, set.clone()),
+            ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
                 set,
-            } => self.set_copy(now_ms, service, endpoint, set.clone()),
-            Replicated::Override {
+            } => self.set_synced_instance(now_ms, service, endpoint, set.clone()),
+            ReplicatedNamingValue::Override {
                 service,
                 endpoint,
                 set,
@@ -185,22 +190,25 @@ impl Registry {
 
     /// Replaces everything that came from the replicated state. Values that are not in `rows` are removed. Readers see
     /// no change in services whose values stay the same.
-    pub fn replace_replicated(&mut self, now_ms: u64, rows: impl IntoIterator<Item = Replicated>) {
-        for (bucket, rows) in Replicated::by_bucket(rows).into_iter().enumerate() {
+    pub fn replace_replicated(&mut self, now_ms: u64, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
+        for (bucket, rows) in ReplicatedNamingValue::group_by_bucket(rows)
+            .into_iter()
+            .enumerate()
+        {
             self.replace_replicated_bucket(now_ms, bucket, rows);
         }
     }
 
-    /// Like [`Registry::replace_replicated`], for one bucket of [`Replicated::by_bucket`].
-    fn replace_replicated_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<Replicated>) {
+    /// Like [`Registry::replace_replicated`], for one bucket of [`ReplicatedNamingValue::group_by_bucket`].
+    fn replace_replicated_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<ReplicatedNamingValue>) {
         let mut gone = self.replicated_keys(bucket);
         for row in rows {
             gone.remove(&row.replicated_key());
             match &row {
-                Replicated::Instance {
+                ReplicatedNamingValue::Instance {
                     service, endpoint, ..
                 }
-                | Replicated::Copy {
+                | ReplicatedNamingValue::Copy {
                     service, endpoint, ..
                 } => {
                     let health = |registry: &Registry| Some(registry.instance(service, endpoint)?.healthy);
@@ -208,7 +216,7 @@ impl Registry {
                     self.apply_replicated(now_ms, &row);
                     if health(self) != before {
                         // The health changed at an unknown time.
-                        self.forget_health_since(service, endpoint);
+                        self.clear_health_change_time(service, endpoint);
                     }
                 }
                 _ => self.apply_replicated(now_ms, &row),
@@ -228,7 +236,7 @@ impl Registry {
     /// Keys of all values in a bucket that came from the replicated state.
     fn replicated_keys(&self, bucket: usize) -> HashSet<ReplicatedKey> {
         let mut places = HashSet::new();
-        for service in self.services.in_bucket(bucket) {
+        for service in self.services.services_in_bucket(bucket) {
             let (key, overlay) = (&service.key, &service.overlay);
             if overlay.service.is_some() {
                 places.insert(ReplicatedKey::Service(key.clone()));
@@ -249,7 +257,7 @@ impl Registry {
     }
 }
 
-/// Key of a [`Replicated`] value.
+/// Key of a [`ReplicatedNamingValue`] value.
 #[derive(Debug, PartialEq, Eq, Hash)]
 enum ReplicatedKey {
     Service(ServiceKey),
@@ -261,25 +269,25 @@ enum ReplicatedKey {
 
 impl ReplicatedKey {
     /// Returns the value that deletes the item with this key.
-    fn into_deletion(self) -> Replicated {
+    fn into_deletion(self) -> ReplicatedNamingValue {
         match self {
-            ReplicatedKey::Service(service) => Replicated::Service { service, set: None },
-            ReplicatedKey::Cluster(service, cluster) => Replicated::Cluster {
+            ReplicatedKey::Service(service) => ReplicatedNamingValue::Service { service, set: None },
+            ReplicatedKey::Cluster(service, cluster) => ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
                 set: None,
             },
-            ReplicatedKey::Instance(service, endpoint) => Replicated::Instance {
+            ReplicatedKey::Instance(service, endpoint) => ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
                 set: None,
             },
-            ReplicatedKey::Copy(service, endpoint) => Replicated::Copy {
+            ReplicatedKey::Copy(service, endpoint) => ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
                 set: None,
             },
-            ReplicatedKey::Override(service, endpoint) => Replicated::Override {
+            ReplicatedKey::Override(service, endpoint) => ReplicatedNamingValue::Override {
                 service,
                 endpoint,
                 set: None,
@@ -288,12 +296,14 @@ impl ReplicatedKey {
     }
 }
 
-impl Replicated {
+impl ReplicatedNamingValue {
     /// Groups values by the bucket of their service.
-    fn by_bucket(rows: impl IntoIterator<Item = Replicated>) -> Vec<Vec<Replicated>> {
-        let mut buckets: Vec<Vec<Replicated>> = vec![Vec::new(); BUCKETS];
+    fn group_by_bucket(
+        rows: impl IntoIterator<Item = ReplicatedNamingValue>,
+    ) -> Vec<Vec<ReplicatedNamingValue>> {
+        let mut buckets: Vec<Vec<ReplicatedNamingValue>> = vec![Vec::new(); BUCKET_COUNT];
         for row in rows {
-            if let Some(bucket) = buckets.get_mut(bucket_of(row.service())) {
+            if let Some(bucket) = buckets.get_mut(bucket_index(row.service())) {
                 bucket.push(row);
             }
         }
@@ -302,27 +312,27 @@ impl Replicated {
 
     fn service(&self) -> &ServiceKey {
         match self {
-            Replicated::Service { service, .. }
-            | Replicated::Cluster { service, .. }
-            | Replicated::Instance { service, .. }
-            | Replicated::Copy { service, .. }
-            | Replicated::Override { service, .. } => service,
+            ReplicatedNamingValue::Service { service, .. }
+            | ReplicatedNamingValue::Cluster { service, .. }
+            | ReplicatedNamingValue::Instance { service, .. }
+            | ReplicatedNamingValue::Copy { service, .. }
+            | ReplicatedNamingValue::Override { service, .. } => service,
         }
     }
 
     fn replicated_key(&self) -> ReplicatedKey {
         match self {
-            Replicated::Service { service, .. } => ReplicatedKey::Service(service.clone()),
-            Replicated::Cluster { service, cluster, .. } => {
+            ReplicatedNamingValue::Service { service, .. } => ReplicatedKey::Service(service.clone()),
+            ReplicatedNamingValue::Cluster { service, cluster, .. } => {
                 ReplicatedKey::Cluster(service.clone(), Arc::clone(cluster))
             }
-            Replicated::Instance {
+            ReplicatedNamingValue::Instance {
                 service, endpoint, ..
             } => ReplicatedKey::Instance(service.clone(), endpoint.clone()),
-            Replicated::Copy {
+            ReplicatedNamingValue::Copy {
                 service, endpoint, ..
             } => ReplicatedKey::Copy(service.clone(), endpoint.clone()),
-            Replicated::Override {
+            ReplicatedNamingValue::Override {
                 service, endpoint, ..
             } => ReplicatedKey::Override(service.clone(), endpoint.clone()),
         }
@@ -339,26 +349,26 @@ mod tests {
         ServiceKey::new(&NamespaceId::default(), "g", name)
     }
 
-    fn at(port: u16) -> Endpoint {
+    fn endpoint_with_port(port: u16) -> Endpoint {
         Endpoint::new("10.0.0.1", port, "c")
     }
 
-    fn instance(port: u16, healthy: bool) -> Replicated {
+    fn instance(port: u16, healthy: bool) -> ReplicatedNamingValue {
         let persistent = StoredInstance {
             instance: Arc::new(Instance::default()),
             healthy,
         };
-        Replicated::Instance {
+        ReplicatedNamingValue::Instance {
             service: service("s"),
-            endpoint: at(port),
+            endpoint: endpoint_with_port(port),
             set: Some(persistent),
         }
     }
 
-    fn override_of(port: u16, weight: f64) -> Replicated {
-        Replicated::Override {
+    fn weight_override(port: u16, weight: f64) -> ReplicatedNamingValue {
+        ReplicatedNamingValue::Override {
             service: service("s"),
-            endpoint: at(port),
+            endpoint: endpoint_with_port(port),
             set: Some(InstanceOverride {
                 weight: Some(weight),
                 ..InstanceOverride::default()
@@ -366,21 +376,21 @@ mod tests {
         }
     }
 
-    fn settings(name: &str) -> Replicated {
-        Replicated::Service {
+    fn settings(name: &str) -> ReplicatedNamingValue {
+        ReplicatedNamingValue::Service {
             service: service(name),
             set: Some(ServiceMetadata::default()),
         }
     }
 
-    fn cluster() -> Replicated {
+    fn cluster() -> ReplicatedNamingValue {
         let set = crate::naming::ClusterMetadata {
             check_port: 80,
             use_instance_port: true,
             checker: "{}".into(),
             metadata: Default::default(),
         };
-        Replicated::Cluster {
+        ReplicatedNamingValue::Cluster {
             service: service("s"),
             cluster: "c".into(),
             set: Some(set),
@@ -409,17 +419,19 @@ mod tests {
             cluster(),
             instance(1, true),
             instance(2, true),
-            override_of(2, 4.0),
+            weight_override(2, 4.0),
         ] {
             registry.apply_replicated(0, &change);
         }
         assert_eq!(hosts(&registry), [(1, 1.0, true), (2, 4.0, true)]);
         registry.replace_replicated(1, vec![settings("s"), instance(2, false), instance(3, true)]);
         assert_eq!(hosts(&registry), [(2, 1.0, false), (3, 1.0, true)]);
-        let overlay = registry.overlay(&service("s")).expect("known");
+        let overlay = registry.operator_settings(&service("s")).expect("known");
         assert!(overlay.clusters.is_empty() && overlay.instances.is_empty());
         assert_eq!(
-            registry.overlay(&service("t")).map(|set| set.service.clone()),
+            registry
+                .operator_settings(&service("t"))
+                .map(|set| set.service.clone()),
             Some(None)
         );
         drop(registry.take_events());

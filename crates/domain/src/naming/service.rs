@@ -7,11 +7,11 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
-use super::overlay::Overlay;
+use super::overlay::OperatorSettings;
 use super::record::{Body, Origin, Owner, Record};
 use super::registry::Kind;
 use super::stamp::Stamp;
-use super::synced::merged_with_copy;
+use super::synced::merge_with_synced_instance;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -51,7 +51,7 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// Returns the winning record: the one with the highest rank.
-    pub(super) fn winner(&self) -> Option<&Record> {
+    pub(super) fn winning_record(&self) -> Option<&Record> {
         self.records.iter().max_by_key(|record| record.rank())
     }
 
@@ -67,7 +67,7 @@ impl Entry {
     }
 
     /// Adds a record, or replaces the one with the same origin and owner.
-    pub(super) fn put(&mut self, record: Record) {
+    pub(super) fn upsert_record(&mut self, record: Record) {
         match self.record_mut(record.origin, &record.owner) {
             Some(old) => *old = record,
             None => {
@@ -109,14 +109,14 @@ pub(super) struct Service {
     pub(super) stamp: Stamp,
     /// The stamp of the last visible change. `stamp` may have been raised since then without one.
     pub(super) content: Stamp,
-    /// True if the service is in the list for [`Registry::take_restamped`](super::registry::Registry::take_restamped).
+    /// True if the service is in the list for [`Registry::take_changed_stamps`](super::registry::Registry::take_changed_stamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, Entry>,
     /// Number of entries with an instance that readers may see, as opposed to only a tombstone.
     pub(super) live: usize,
     /// Number of entries with a persistent instance.
     pub(super) persistent: usize,
-    pub(super) overlay: Overlay,
+    pub(super) overlay: OperatorSettings,
     /// Monotonic time since which the service has had no instances, in milliseconds; `None` while it has any.
     pub(super) empty_since: Option<u64>,
     /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
@@ -133,34 +133,34 @@ impl Service {
             entries: BTreeMap::new(),
             live: 0,
             persistent: 0,
-            overlay: Overlay::default(),
+            overlay: OperatorSettings::default(),
             empty_since: Some(now_ms),
             was: None,
         }
     }
 
     /// Changes the entry of an instance.
-    pub(super) fn edit(
+    pub(super) fn edit_entry(
         &mut self,
         endpoint: &Endpoint,
         now_ms: u64,
         edit: impl FnOnce(&mut Entry),
     ) -> EditOutcome {
-        let held = self.is_ephemeral().map(Kind::of);
+        let held = self.is_ephemeral().map(Kind::from_ephemeral);
         let Service { entries, overlay, .. } = self;
         let (stood, stands);
         let mut is_deregistered = false;
         let (before, after) = match entries.get_mut(endpoint) {
             Some(entry) => {
-                let before = instance_view_of(overlay, endpoint, entry);
-                let said = entry.winner().map(|record| record.stamp);
+                let before = build_instance_view(overlay, endpoint, entry);
+                let output = entry.winning_record().map(|record| record.stamp);
                 stood = entry.persistent.is_some();
                 edit(entry);
                 stands = entry.persistent.is_some();
                 // The tombstone of a deregistration ranks above the record that it hides. An expired record is simply
                 // removed, which may expose an older tombstone.
-                is_deregistered = stood || entry.winner().map(|record| record.stamp) > said;
-                let after = instance_view_of(overlay, endpoint, entry);
+                is_deregistered = stood || entry.winning_record().map(|record| record.stamp) > output;
+                let after = build_instance_view(overlay, endpoint, entry);
                 entry.record_health_change(now_ms, before.as_ref(), after.as_ref());
                 if entry.is_empty() {
                     entries.remove(endpoint);
@@ -171,7 +171,7 @@ impl Service {
                 let mut entry = Entry::default();
                 edit(&mut entry);
                 (stood, stands) = (false, entry.persistent.is_some());
-                let after = instance_view_of(overlay, endpoint, &entry);
+                let after = build_instance_view(overlay, endpoint, &entry);
                 entry.record_health_change(now_ms, None, after.as_ref());
                 if !entry.is_empty() {
                     entries.insert(endpoint.clone(), entry);
@@ -206,7 +206,7 @@ impl Service {
 
     /// An instance as readers see it.
     pub(super) fn instance_view(&self, endpoint: &Endpoint) -> Option<InstanceView> {
-        instance_view_of(&self.overlay, endpoint, self.entries.get(endpoint)?)
+        build_instance_view(&self.overlay, endpoint, self.entries.get(endpoint)?)
     }
 
     /// True if the instances are ephemeral, false if any is persistent, `None` if there are none. See
@@ -226,15 +226,19 @@ impl Service {
     pub(super) fn instances(&self) -> impl Iterator<Item = (&Endpoint, InstanceView)> {
         let entries = self.entries.iter();
         entries.filter_map(|(endpoint, entry)| {
-            Some((endpoint, instance_view_of(&self.overlay, endpoint, entry)?))
+            Some((endpoint, build_instance_view(&self.overlay, endpoint, entry)?))
         })
     }
 }
 
-fn instance_view_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<InstanceView> {
-    let (instance, healthy, ephemeral, is_copy) = match entry.winner().map(|record| &record.body) {
+fn build_instance_view(
+    overlay: &OperatorSettings,
+    endpoint: &Endpoint,
+    entry: &Entry,
+) -> Option<InstanceView> {
+    let (instance, healthy, ephemeral, is_copy) = match entry.winning_record().map(|record| &record.body) {
         Some(Body::Live { instance, healthy }) => (
-            merged_with_copy(instance, entry.copy.as_deref()),
+            merge_with_synced_instance(instance, entry.copy.as_deref()),
             *healthy,
             true,
             false,
@@ -246,7 +250,7 @@ fn instance_view_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Op
         },
     };
     let instance = match overlay.instances.get(endpoint) {
-        Some(set) => set.apply_to(&instance),
+        Some(set) => set.apply_to_instance(&instance),
         None => instance,
     };
     Some(InstanceView {

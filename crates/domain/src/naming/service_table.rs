@@ -9,7 +9,7 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 
 use crate::model::ServiceKey;
 
-use super::changes::{BUCKETS, bucket_of};
+use super::changes::{BUCKET_COUNT, bucket_index};
 use super::service::Service;
 
 /// A map releases memory when it uses less than this fraction (1/4) of its capacity.
@@ -17,7 +17,7 @@ const SHRINK_FACTOR: usize = 4;
 
 #[derive(Debug)]
 pub(super) struct ServiceTable {
-    /// Exactly [`BUCKETS`] maps.
+    /// Exactly [`BUCKET_COUNT`] maps.
     buckets: Vec<HashMap<ServiceKey, Service, SeededHashBuilder>>,
     /// All keys in order, for pagination.
     names: BTreeSet<ServiceKey>,
@@ -28,7 +28,7 @@ impl Default for ServiceTable {
         let hashing = SeededHashBuilder::default();
         let empty = || HashMap::with_hasher(hashing);
         ServiceTable {
-            buckets: std::iter::repeat_with(empty).take(BUCKETS).collect(),
+            buckets: std::iter::repeat_with(empty).take(BUCKET_COUNT).collect(),
             names: BTreeSet::new(),
         }
     }
@@ -36,11 +36,11 @@ impl Default for ServiceTable {
 
 impl ServiceTable {
     pub(super) fn get(&self, key: &ServiceKey) -> Option<&Service> {
-        self.buckets.get(bucket_of(key))?.get(key)
+        self.buckets.get(bucket_index(key))?.get(key)
     }
 
     pub(super) fn get_mut(&mut self, key: &ServiceKey) -> Option<&mut Service> {
-        self.buckets.get_mut(bucket_of(key))?.get_mut(key)
+        self.buckets.get_mut(bucket_index(key))?.get_mut(key)
     }
 
     pub(super) fn contains_key(&self, key: &ServiceKey) -> bool {
@@ -50,7 +50,7 @@ impl ServiceTable {
     /// The service; created by `make` if it does not exist.
     pub(super) fn get_or_insert(&mut self, key: &ServiceKey, make: impl FnOnce() -> Service) -> &mut Service {
         // Cannot panic: the index is a hash modulo the number of buckets.
-        let bucket = &mut self.buckets[bucket_of(key)];
+        let bucket = &mut self.buckets[bucket_index(key)];
         match bucket.entry(key.clone()) {
             Entry::Occupied(found) => found.into_mut(),
             Entry::Vacant(free) => {
@@ -71,12 +71,12 @@ impl ServiceTable {
     }
 
     /// Services of a bucket, in no particular order.
-    pub(super) fn in_bucket(&self, bucket: usize) -> impl Iterator<Item = &Service> {
+    pub(super) fn services_in_bucket(&self, bucket: usize) -> impl Iterator<Item = &Service> {
         self.buckets.get(bucket).into_iter().flat_map(HashMap::values)
     }
 
     /// Removes the services of a bucket for which `keep` returns false.
-    pub(super) fn retain_in(&mut self, bucket: usize, mut keep: impl FnMut(&mut Service) -> bool) {
+    pub(super) fn retain_in_bucket(&mut self, bucket: usize, mut keep: impl FnMut(&mut Service) -> bool) {
         let ServiceTable { buckets, names } = self;
         let Some(bucket) = buckets.get_mut(bucket) else {
             return;
@@ -150,21 +150,21 @@ mod tests {
         }
         let names: Vec<_> = services.names().iter().cloned().collect();
         assert_eq!(names, (0..10_000).map(key).collect::<Vec<_>>());
-        for bucket in 0..BUCKETS {
-            for service in services.in_bucket(bucket) {
-                assert_eq!(bucket_of(&service.key), bucket);
+        for bucket in 0..BUCKET_COUNT {
+            for service in services.services_in_bucket(bucket) {
+                assert_eq!(bucket_index(&service.key), bucket);
                 assert!(services.contains_key(&service.key));
             }
         }
         let room = |services: &ServiceTable| services.buckets.iter().map(HashMap::capacity).sum::<usize>();
         assert!(room(&services) >= 10_000);
-        for bucket in 0..BUCKETS {
-            services.retain_in(bucket, |service| service.key < key(10));
+        for bucket in 0..BUCKET_COUNT {
+            services.retain_in_bucket(bucket, |service| service.key < key(10));
         }
         assert_eq!(services.len(), 10);
         assert_eq!(
-            (0..BUCKETS)
-                .map(|bucket| services.in_bucket(bucket).count())
+            (0..BUCKET_COUNT)
+                .map(|bucket| services.services_in_bucket(bucket).count())
                 .sum::<usize>(),
             10
         );

@@ -29,7 +29,7 @@ impl LocalInstances {
     /// Returns an instance with the operator overrides for its endpoint applied.
     pub fn with_overrides(&self, endpoint: &Endpoint, registered: &Arc<Instance>) -> Arc<Instance> {
         match self.overrides.get(endpoint) {
-            Some(set) => set.apply_to(registered),
+            Some(set) => set.apply_to_instance(registered),
             None => Arc::clone(registered),
         }
     }
@@ -37,7 +37,10 @@ impl LocalInstances {
 
 /// Combines a client's instance with the instance synced from the remote registry at the same endpoint. An instance
 /// that is offline in the remote registry stays offline when its application migrates to this cluster.
-pub(crate) fn merged_with_copy(registered: &Arc<Instance>, copy: Option<&StoredInstance>) -> Arc<Instance> {
+pub(crate) fn merge_with_synced_instance(
+    registered: &Arc<Instance>,
+    copy: Option<&StoredInstance>,
+) -> Arc<Instance> {
     match copy.map(|copy| &copy.instance).filter(|copy| copy.is_offline()) {
         None => Arc::clone(registered),
         Some(copy) => Arc::new(Instance {
@@ -50,8 +53,8 @@ pub(crate) fn merged_with_copy(registered: &Arc<Instance>, copy: Option<&StoredI
 
 impl Registry {
     /// Sets an instance synced from the remote registry; `None` removes it. If a client has registered the instance
-    /// locally, readers see the client's data, as adjusted by `merged_with_copy`.
-    pub fn set_copy(
+    /// locally, readers see the client's data, as adjusted by `merge_with_synced_instance`.
+    pub fn set_synced_instance(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -59,7 +62,7 @@ impl Registry {
         copy: Option<StoredInstance>,
     ) {
         if copy.is_some() || self.services.contains_key(service) {
-            self.edit(now_ms, service, endpoint, Stamp::default(), |entry| {
+            self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
                 entry.copy = copy.map(Box::new);
             });
         }
@@ -75,7 +78,8 @@ impl Registry {
             if let Some(copy) = &entry.copy {
                 sides.copies.insert(endpoint.clone(), (**copy).clone());
             }
-            if let Some(Body::Live { instance, healthy }) = entry.winner().map(|record| &record.body) {
+            if let Some(Body::Live { instance, healthy }) = entry.winning_record().map(|record| &record.body)
+            {
                 let (instance, healthy) = (Arc::clone(instance), *healthy);
                 sides
                     .clients
@@ -98,7 +102,7 @@ mod tests {
     use crate::naming::{Filter, Kind, Origin, Owner, RegistryEvent, StampClock};
 
     #[test]
-    fn replacing_copy_with_registration_emits_event() {
+    fn replacing_synced_instance_with_registration_emits_event() {
         let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
@@ -106,18 +110,18 @@ mod tests {
             instance: Arc::default(),
             healthy: true,
         };
-        registry.set_copy(1, &service, &endpoint, Some(copy));
+        registry.set_synced_instance(1, &service, &endpoint, Some(copy));
         drop(registry.take_events());
         let same = Instance::default();
-        let said = registry.register(2, &Owner::Beats, &service, &endpoint, same, true);
-        assert_eq!(said, Ok(()));
+        let output = registry.register(2, &Owner::Beats, &service, &endpoint, same, true);
+        assert_eq!(output, Ok(()));
         assert_eq!(registry.take_events(), [RegistryEvent::Replaced(service.clone())]);
         registry.deregister(3, &service, &endpoint);
         assert_eq!(registry.take_events(), [RegistryEvent::Replaced(service)]);
     }
 
     #[test]
-    fn client_registration_always_hides_copy() {
+    fn client_registration_always_hides_synced_instance() {
         let me = Origin { node: 1, boot: 1 };
         let mut registry = Registry::new(me, StampClock::new(1_000, 0));
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
@@ -137,21 +141,21 @@ mod tests {
                 .map(|(_, seen)| (seen.instance.weight, seen.ephemeral))
                 .collect::<Vec<_>>()
         };
-        registry.set_copy(1, &service, &endpoint, Some(copy(2.0)));
+        registry.set_synced_instance(1, &service, &endpoint, Some(copy(2.0)));
         assert_eq!(seen(&registry), [(2.0, true)]);
-        assert_eq!(registry.kind(&service), Some(Kind::Ephemeral));
-        let said = registry.register(2, &Owner::Beats, &service, &endpoint, weighing(3.0), true);
-        assert_eq!(said, Ok(()));
-        registry.set_copy(3, &service, &endpoint, Some(copy(4.0)));
+        assert_eq!(registry.service_kind(&service), Some(Kind::Ephemeral));
+        let output = registry.register(2, &Owner::Beats, &service, &endpoint, weighing(3.0), true);
+        assert_eq!(output, Ok(()));
+        registry.set_synced_instance(3, &service, &endpoint, Some(copy(4.0)));
         assert_eq!(seen(&registry), [(3.0, true)], "the copy is newer and loses");
-        registry.set_copy(3, &service, &endpoint, Some(copy(0.0)));
+        registry.set_synced_instance(3, &service, &endpoint, Some(copy(0.0)));
         assert_eq!(seen(&registry), [(0.0, true)], "unless it gets no traffic there");
-        registry.set_copy(3, &service, &endpoint, Some(copy(4.0)));
+        registry.set_synced_instance(3, &service, &endpoint, Some(copy(4.0)));
         let sides = registry.local_instances(&service);
         assert_eq!((sides.clients.len(), sides.copies.len()), (1, 1));
         registry.deregister(4, &service, &endpoint);
         assert_eq!(seen(&registry), [(4.0, true)], "it is still registered there");
-        registry.set_copy(5, &service, &endpoint, None);
+        registry.set_synced_instance(5, &service, &endpoint, None);
         assert_eq!(seen(&registry), []);
     }
 }

@@ -8,8 +8,8 @@ use super::*;
 
 mod bulk;
 
-const ME: Origin = Origin { node: 1, boot: 1 };
-const OTHER: Origin = Origin { node: 2, boot: 1 };
+const LOCAL_ORIGIN: Origin = Origin { node: 1, boot: 1 };
+const PEER_ORIGIN: Origin = Origin { node: 2, boot: 1 };
 
 fn registry(me: Origin) -> Registry {
     Registry::new(me, StampClock::new(1_000_000, 0))
@@ -19,7 +19,7 @@ fn service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", name)
 }
 
-fn at(port: u16) -> Endpoint {
+fn endpoint_with_port(port: u16) -> Endpoint {
     Endpoint::new("10.0.0.1", port, "")
 }
 
@@ -47,21 +47,28 @@ fn visible_instances(registry: &Registry, name: &str) -> Vec<(u16, bool)> {
 
 fn register(registry: &mut Registry, now_ms: u64, owner: &Owner, name: &str, port: u16) {
     registry
-        .register(now_ms, owner, &service(name), &at(port), instance(1.0), true)
+        .register(
+            now_ms,
+            owner,
+            &service(name),
+            &endpoint_with_port(port),
+            instance(1.0),
+            true,
+        )
         .expect("ephemeral");
 }
 
 /// Sends `to` the changes of `from` that it is missing. Returns true if there were any.
-fn send(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
-    let mut known = to.floor_of(from.local_origin());
+fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
+    let mut known = to.complete_revision(from.local_origin());
     let mut sent = false;
     while known < from.newest_revision() {
-        let batch = from.batch(known, 2).expect("nothing was forgotten");
-        known = to.apply(now_ms, batch).expect("no gap");
+        let batch = from.change_batch(known, 2).expect("nothing was forgotten");
+        known = to.apply_batch(now_ms, batch).expect("no gap");
         sent = true;
     }
     if sent {
-        assert_eq!(to.digest_of(from.local_origin()), Some(from.own_digest()));
+        assert_eq!(to.origin_digest(from.local_origin()), Some(from.own_digest()));
     }
     sent
 }
@@ -70,9 +77,9 @@ fn send(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
 fn copy_bucket(now_ms: u64, from: &Registry, to: &mut Registry, bucket: usize) {
     let mut after = None;
     loop {
-        let page = from.bucket(from.local_origin(), bucket, after.as_ref());
-        after = page.next_after().cloned();
-        to.replace(now_ms, page).expect("another's");
+        let page = from.bucket_page(from.local_origin(), bucket, after.as_ref());
+        after = page.next_page_cursor().cloned();
+        to.apply_bucket_page(now_ms, page).expect("another's");
         if after.is_none() {
             return;
         }
@@ -89,14 +96,14 @@ fn count_change_events(registry: &mut Registry) -> usize {
 
 #[test]
 fn instance_expires_only_without_heartbeats() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     register(&mut registry, 0, &Owner::Beats, "s", 2);
     for now_ms in (0..60_000).step_by(100) {
         registry.tick(now_ms);
         if now_ms % 5_000 == 0 {
             assert_eq!(
-                registry.heartbeat(now_ms, &service("s"), &at(1), None),
+                registry.heartbeat(now_ms, &service("s"), &endpoint_with_port(1), None),
                 HeartbeatResult::Taken { interval_ms: 5_000 }
             );
         }
@@ -109,23 +116,23 @@ fn instance_expires_only_without_heartbeats() {
         assert_eq!(visible_instances(&registry, "s"), expected, "at {now_ms}");
     }
     assert_eq!(
-        registry.heartbeat(60_000, &service("s"), &at(2), None),
+        registry.heartbeat(60_000, &service("s"), &endpoint_with_port(2), None),
         HeartbeatResult::Unknown
     );
-    let full = registry.heartbeat(60_000, &service("s"), &at(2), Some(instance(2.0)));
+    let full = registry.heartbeat(60_000, &service("s"), &endpoint_with_port(2), Some(instance(2.0)));
     assert_eq!(full, HeartbeatResult::Taken { interval_ms: 5_000 });
     assert_eq!(visible_instances(&registry, "s"), [(1, true), (2, true)]);
 }
 
 #[test]
 fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     assert_eq!(count_change_events(&mut registry), 1);
     register(&mut registry, 10, &Owner::Beats, "s", 1);
     assert_eq!(count_change_events(&mut registry), 0, "a redo is not a change");
     let newest = registry.newest_revision();
-    registry.heartbeat(1_000, &service("s"), &at(1), None);
+    registry.heartbeat(1_000, &service("s"), &endpoint_with_port(1), None);
     assert_eq!(registry.newest_revision(), newest, "a beat is not replicated");
     registry.tick(16_100);
     assert_eq!(
@@ -135,7 +142,7 @@ fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
         ),
         (1, vec![(1, false)])
     );
-    registry.heartbeat(17_000, &service("s"), &at(1), None);
+    registry.heartbeat(17_000, &service("s"), &endpoint_with_port(1), None);
     assert_eq!(
         (
             count_change_events(&mut registry),
@@ -146,7 +153,7 @@ fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
 }
 
 /// Returns, for each service that has lost its last instance, whether that instance was deregistered.
-fn vanished(registry: &mut Registry) -> Vec<bool> {
+fn take_vanished_event_flags(registry: &mut Registry) -> Vec<bool> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
@@ -158,22 +165,29 @@ fn vanished(registry: &mut Registry) -> Vec<bool> {
 
 #[test]
 fn every_node_knows_if_last_instance_was_deregistered() {
-    let (mut one, mut other) = (registry(ME), registry(OTHER));
+    let (mut one, mut other) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     let mut both = |now_ms, change: &mut dyn FnMut(&mut Registry)| {
         change(&mut one);
-        send(now_ms, &one, &mut other);
-        [vanished(&mut one), vanished(&mut other)]
+        replicate_changes(now_ms, &one, &mut other);
+        [
+            take_vanished_event_flags(&mut one),
+            take_vanished_event_flags(&mut other),
+        ]
     };
     let on_both = |events: &[bool]| [events.to_vec(), events.to_vec()];
-    let (none, told, lost) = (on_both(&[]), on_both(&[true]), on_both(&[false]));
+    let (none, reported, lost) = (on_both(&[]), on_both(&[true]), on_both(&[false]));
     let id: Arc<str> = "c".into();
     let connected = connection("c");
 
     let beats = both(0, &mut |one| register(one, 0, &Owner::Beats, "s", 1));
     assert_eq!(beats, none);
     assert_eq!(
-        both(1, &mut |one| one.deregister_http(1, &service("s"), &at(1))),
-        told
+        both(1, &mut |one| one.deregister_http(
+            1,
+            &service("s"),
+            &endpoint_with_port(1)
+        )),
+        reported
     );
     both(2, &mut |one| register(one, 2, &Owner::Beats, "t", 1));
     let silent = both(31_000, &mut |one| {
@@ -183,9 +197,9 @@ fn every_node_knows_if_last_instance_was_deregistered() {
 
     both(31_001, &mut |one| register(one, 31_001, &connected, "u", 1));
     let withdrawn = both(31_002, &mut |one| {
-        one.deregister_grpc(31_002, &id, &service("u"), &at(1))
+        one.deregister_grpc(31_002, &id, &service("u"), &endpoint_with_port(1))
     });
-    assert_eq!(withdrawn, told);
+    assert_eq!(withdrawn, reported);
     // The tombstone of the deregistration still exists when the connection closes.
     both(31_003, &mut |one| register(one, 31_003, &connected, "u", 1));
     assert_eq!(both(31_004, &mut |one| one.disconnect(31_004, &id)), lost);
@@ -193,13 +207,13 @@ fn every_node_knows_if_last_instance_was_deregistered() {
 
 /// Returns the stamp of the instance list that readers of a service get.
 fn stamp(registry: &Registry, name: &str) -> Stamp {
-    let version = registry.version(&service(name));
+    let version = registry.service_stamps(&service(name));
     version.expect("a service that is known").1
 }
 
 #[test]
 fn service_stamp_increases_with_every_change() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     let mut last = Stamp::default();
     for round in 0..50 {
         register(&mut registry, 0, &Owner::Beats, "s", round);
@@ -212,10 +226,10 @@ fn service_stamp_increases_with_every_change() {
 
 #[test]
 fn receiver_of_change_has_higher_stamp_than_sender() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut b, 0, &Owner::Beats, "s", 2);
     register(&mut a, 9, &Owner::Beats, "s", 1);
-    send(9, &a, &mut b);
+    replicate_changes(9, &a, &mut b);
     assert_ne!(visible_instances(&a, "s"), visible_instances(&b, "s"));
     assert!(
         stamp(&b, "s") > stamp(&a, "s"),
@@ -225,7 +239,7 @@ fn receiver_of_change_has_higher_stamp_than_sender() {
 
 #[test]
 fn two_connections_may_own_one_instance() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &connection("old"), "s", 1);
     register(&mut registry, 5, &connection("new"), "s", 1);
     registry.take_events();
@@ -252,30 +266,30 @@ fn hidden_connections(registry: &mut Registry) -> Vec<String> {
 }
 
 #[test]
-fn delayed_record_does_not_restore_withdrawn_instance() {
-    let (mut other, mut registry) = (registry(OTHER), registry(ME));
+fn delayed_record_does_not_restore_grpc_deregistered_instance() {
+    let (mut other, mut registry) = (registry(PEER_ORIGIN), registry(LOCAL_ORIGIN));
     register(&mut other, 0, &connection("old"), "s", 1);
     register(&mut registry, 10, &connection("new"), "s", 1);
-    registry.deregister_grpc(20, &Arc::from("new"), &service("s"), &at(1));
+    registry.deregister_grpc(20, &Arc::from("new"), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), []);
-    send(30, &other, &mut registry);
+    replicate_changes(30, &other, &mut registry);
     assert_eq!(visible_instances(&registry, "s"), []);
-    send(30, &registry, &mut other);
+    replicate_changes(30, &registry, &mut other);
     assert_eq!(visible_instances(&other, "s"), []);
 }
 
 #[test]
-fn withdrawal_affects_own_connection_and_probes_others() {
-    let mut registry = registry(ME);
+fn grpc_deregistration_affects_own_connection_and_probes_others() {
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &connection("old"), "s", 1);
     register(&mut registry, 5, &connection("new"), "s", 1);
     registry.take_events();
-    registry.deregister_grpc(10, &"new".into(), &service("s"), &at(1));
+    registry.deregister_grpc(10, &"new".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
     assert_eq!(hidden_connections(&mut registry), ["old"]);
     // The connection has already deregistered its only instance, so nothing changes.
-    registry.deregister_grpc(11, &"new".into(), &service("s"), &at(2));
-    registry.deregister_grpc(11, &"old".into(), &service("s"), &at(1));
+    registry.deregister_grpc(11, &"new".into(), &service("s"), &endpoint_with_port(2));
+    registry.deregister_grpc(11, &"old".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(
         (
             visible_instances(&registry, "s"),
@@ -284,29 +298,29 @@ fn withdrawal_affects_own_connection_and_probes_others() {
         (vec![], vec![])
     );
     assert_eq!(
-        registry.own_records(),
+        registry.own_record_count(),
         1,
         "a tombstone: another node's word may be on its way"
     );
 }
 
 #[test]
-fn withdrawal_hides_only_older_remote_connections() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+fn grpc_deregistration_hides_only_older_remote_connections() {
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("first"), "s", 1);
-    send(1, &a, &mut b);
+    replicate_changes(1, &a, &mut b);
     register(&mut b, 2, &connection("second"), "s", 1);
-    send(3, &b, &mut a);
+    replicate_changes(3, &b, &mut a);
     // The client has moved to the other node and now closes its old connection.
     let mut c = registry(Origin { node: 3, boot: 1 });
-    send(3, &a, &mut c);
-    send(3, &b, &mut c);
-    a.deregister_grpc(4, &"first".into(), &service("s"), &at(1));
+    replicate_changes(3, &a, &mut c);
+    replicate_changes(3, &b, &mut c);
+    a.deregister_grpc(4, &"first".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&a, "s"), [(1, true)]);
-    assert_eq!(a.own_records(), 0);
+    assert_eq!(a.own_record_count(), 0);
     // Same case, but the first node was killed before it could send a change, so its replicated record must be hidden.
-    b.deregister_grpc(5, &"second".into(), &service("s"), &at(1));
-    send(6, &b, &mut c);
+    b.deregister_grpc(5, &"second".into(), &service("s"), &endpoint_with_port(1));
+    replicate_changes(6, &b, &mut c);
     assert_eq!(
         (visible_instances(&b, "s"), visible_instances(&c, "s")),
         (vec![], vec![])
@@ -314,20 +328,20 @@ fn withdrawal_hides_only_older_remote_connections() {
 }
 
 #[test]
-fn new_connection_can_withdraw_instance_of_lost_connection() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+fn new_connection_can_deregister_instance_of_lost_connection() {
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("lost"), "s", 1);
-    send(1, &a, &mut b);
-    b.deregister_grpc(2, &"fresh".into(), &service("s"), &at(1));
+    replicate_changes(1, &a, &mut b);
+    b.deregister_grpc(2, &"fresh".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&b, "s"), []);
     a.take_events();
-    send(3, &b, &mut a);
+    replicate_changes(3, &b, &mut a);
     assert_eq!(
         (visible_instances(&a, "s"), hidden_connections(&mut a)),
         (vec![], vec!["lost".to_owned()])
     );
-    a.reregister_hidden(4, &"lost".into());
-    send(5, &a, &mut b);
+    a.reregister_hidden_instances(4, &"lost".into());
+    replicate_changes(5, &a, &mut b);
     assert_eq!(
         (visible_instances(&a, "s"), visible_instances(&b, "s")),
         (vec![(1, true)], vec![(1, true)])
@@ -336,44 +350,44 @@ fn new_connection_can_withdraw_instance_of_lost_connection() {
 
 #[test]
 fn batch_registration_replaces_previous_instances() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     let id: Arc<str> = "c".into();
     let set = |ports: &[u16]| {
         ports
             .iter()
-            .map(|port| (at(*port), instance(1.0), true))
+            .map(|port| (endpoint_with_port(*port), instance(1.0), true))
             .collect()
     };
     registry
-        .register_set(0, &id, &service("s"), set(&[1, 2]))
+        .register_instance_batch(0, &id, &service("s"), set(&[1, 2]))
         .unwrap();
     registry
-        .register_set(1, &id, &service("s"), set(&[2, 3]))
+        .register_instance_batch(1, &id, &service("s"), set(&[2, 3]))
         .unwrap();
     assert_eq!(visible_instances(&registry, "s"), [(2, true), (3, true)]);
 }
 
 #[test]
 fn in_flight_messages_do_not_restore_deregistered_instance() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
-    assert!(registry.deregister(1_000, &service("s"), &at(1)));
+    assert!(registry.deregister(1_000, &service("s"), &endpoint_with_port(1)));
     assert!(
-        !registry.deregister(1_000, &service("s"), &at(1)),
+        !registry.deregister(1_000, &service("s"), &endpoint_with_port(1)),
         "known as gone"
     );
     assert_eq!(
-        registry.heartbeat(1_001, &service("s"), &at(1), None),
+        registry.heartbeat(1_001, &service("s"), &endpoint_with_port(1), None),
         HeartbeatResult::Unknown
     );
-    let beat = registry.heartbeat(10_999, &service("s"), &at(1), Some(instance(1.0)));
+    let beat = registry.heartbeat(10_999, &service("s"), &endpoint_with_port(1), Some(instance(1.0)));
     assert_eq!(
         (beat, visible_instances(&registry, "s")),
         (HeartbeatResult::Taken { interval_ms: 5_000 }, vec![])
     );
-    registry.heartbeat(11_000, &service("s"), &at(1), Some(instance(1.0)));
+    registry.heartbeat(11_000, &service("s"), &endpoint_with_port(1), Some(instance(1.0)));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
-    registry.deregister(12_000, &service("s"), &at(1));
+    registry.deregister(12_000, &service("s"), &endpoint_with_port(1));
     register(&mut registry, 12_001, &Owner::Beats, "s", 1);
     assert_eq!(
         visible_instances(&registry, "s"),
@@ -384,9 +398,9 @@ fn in_flight_messages_do_not_restore_deregistered_instance() {
 
 #[test]
 fn tombstone_is_dropped_when_expired_and_acknowledged() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
-    registry.deregister(0, &service("s"), &at(1));
+    registry.deregister(0, &service("s"), &endpoint_with_port(1));
     let tombstone = registry.newest_revision();
     registry.tick(95_000);
     assert_eq!(registry.newest_revision(), tombstone, "nobody has confirmed it");
@@ -394,17 +408,17 @@ fn tombstone_is_dropped_when_expired_and_acknowledged() {
     registry.tick(100_000);
     assert!(registry.newest_revision() > tombstone);
     assert!(registry.has_service(&service("s")));
-    registry.sweep(160_000);
+    registry.sweep_empty_services(160_000);
     assert!(!registry.has_service(&service("s")));
     assert_eq!(registry.services(None).count(), 0);
 }
 
 #[test]
 fn timers_do_not_accumulate() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     for now_ms in 0..1_000 {
         register(&mut registry, now_ms, &Owner::Beats, "s", 1);
-        registry.deregister(now_ms, &service("s"), &at(1));
+        registry.deregister(now_ms, &service("s"), &endpoint_with_port(1));
     }
     let mut taken = 0;
     for now_ms in (1_000..120_000).step_by(100) {
@@ -415,22 +429,22 @@ fn timers_do_not_accumulate() {
 
 #[test]
 fn nodes_converge_and_latest_operation_wins() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &Owner::Beats, "s", 1);
-    send(1, &a, &mut b);
+    replicate_changes(1, &a, &mut b);
     assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     // The client now sends its heartbeats to the other node.
-    b.heartbeat(2_000, &service("s"), &at(1), None);
-    send(2_001, &b, &mut a);
+    b.heartbeat(2_000, &service("s"), &endpoint_with_port(1), None);
+    replicate_changes(2_001, &b, &mut a);
     // The record of the first node is hidden and expires there.
     for now_ms in (0..40_000).step_by(100) {
         a.tick(now_ms);
         if now_ms % 5_000 == 0 {
-            b.heartbeat(2_000 + now_ms, &service("s"), &at(1), None);
+            b.heartbeat(2_000 + now_ms, &service("s"), &endpoint_with_port(1), None);
         }
         b.tick(now_ms);
-        send(now_ms, &a, &mut b);
-        send(now_ms, &b, &mut a);
+        replicate_changes(now_ms, &a, &mut b);
+        replicate_changes(now_ms, &b, &mut a);
         assert_eq!(visible_instances(&a, "s"), [(1, true)]);
         assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     }
@@ -439,8 +453,8 @@ fn nodes_converge_and_latest_operation_wins() {
         0,
         "nothing of a's own is left"
     );
-    assert!(b.deregister(42_000, &service("s"), &at(1)));
-    send(42_001, &b, &mut a);
+    assert!(b.deregister(42_000, &service("s"), &endpoint_with_port(1)));
+    replicate_changes(42_001, &b, &mut a);
     assert_eq!(
         (visible_instances(&a, "s"), visible_instances(&b, "s")),
         (vec![], vec![])
@@ -449,61 +463,63 @@ fn nodes_converge_and_latest_operation_wins() {
 
 #[test]
 fn late_messages_do_not_restore_removed_records() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("c"), "s", 1);
-    let late = a.batch(Revision(0), 10).unwrap();
-    let late_bucket = a.bucket(ME, bucket_of(&service("s")), None);
+    let late = a.change_batch(Revision(0), 10).unwrap();
+    let late_bucket = a.bucket_page(LOCAL_ORIGIN, bucket_index(&service("s")), None);
     a.disconnect(1, &Arc::from("c"));
-    send(2, &a, &mut b);
-    b.apply(3, late).expect("taken, and nothing in it is new");
+    replicate_changes(2, &a, &mut b);
+    b.apply_batch(3, late).expect("taken, and nothing in it is new");
     assert_eq!(visible_instances(&b, "s"), []);
-    b.replace(4, late_bucket)
+    b.apply_bucket_page(4, late_bucket)
         .expect("taken, and nothing in it is new");
     assert_eq!(visible_instances(&b, "s"), []);
 }
 
 #[test]
 fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     for port in 1..=3 {
         register(&mut a, 0, &connection("c"), "s", port);
     }
-    let mut gap = a.batch(Revision(2), 10).unwrap();
+    let mut gap = a.change_batch(Revision(2), 10).unwrap();
     assert_eq!(
-        b.apply(0, gap.clone()),
+        b.apply_batch(0, gap.clone()),
         Err(BatchRejected::Gap { floor: Revision(0) })
     );
-    send(0, &a, &mut b);
-    a.deregister(1, &service("s"), &at(2));
+    replicate_changes(0, &a, &mut b);
+    a.deregister(1, &service("s"), &endpoint_with_port(2));
     a.set_acknowledged_revision(a.newest_revision());
     assert_eq!(
-        a.batch(Revision(3), 10),
+        a.change_batch(Revision(3), 10),
         None,
         "a removal behind it was forgotten"
     );
-    let differing = a.own_digest().mismatched_buckets(b.digest_of(ME).unwrap().sums());
-    assert_eq!(differing, [bucket_of(&service("s"))]);
+    let differing = a
+        .own_digest()
+        .mismatched_buckets(b.origin_digest(LOCAL_ORIGIN).unwrap().sums());
+    assert_eq!(differing, [bucket_index(&service("s"))]);
     for bucket in differing {
         copy_bucket(2, &a, &mut b, bucket);
     }
-    b.finish_full_sync(ME, a.newest_revision());
-    assert_eq!(b.digest_of(ME).unwrap(), a.own_digest());
+    b.finish_full_sync(LOCAL_ORIGIN, a.newest_revision());
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN).unwrap(), a.own_digest());
     assert_eq!(visible_instances(&b, "s"), [(1, true), (3, true)]);
-    gap.origin = OTHER;
-    assert_eq!(b.apply(0, gap), Err(BatchRejected::Own));
+    gap.origin = PEER_ORIGIN;
+    assert_eq!(b.apply_batch(0, gap), Err(BatchRejected::Own));
 }
 
 #[test]
 fn live_connection_overrides_remote_tombstone() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("c"), "s", 1);
-    send(1, &a, &mut b);
-    b.deregister(2, &service("s"), &at(1));
-    send(3, &b, &mut a);
+    replicate_changes(1, &a, &mut b);
+    b.deregister(2, &service("s"), &endpoint_with_port(1));
+    replicate_changes(3, &b, &mut a);
     assert_eq!(visible_instances(&a, "s"), []);
     assert!(a.take_events().contains(&RegistryEvent::Covered("c".into())));
-    a.reregister_hidden(4, &Arc::from("c"));
-    send(5, &a, &mut b);
+    a.reregister_hidden_instances(4, &Arc::from("c"));
+    replicate_changes(5, &a, &mut b);
     assert_eq!(
         (visible_instances(&a, "s"), visible_instances(&b, "s")),
         (vec![(1, true)], vec![(1, true)])
@@ -512,25 +528,25 @@ fn live_connection_overrides_remote_tombstone() {
 
 #[test]
 fn dropped_origin_leaves_no_state() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);
-    send(1, &a, &mut b);
-    assert_eq!(b.origins().collect::<Vec<_>>(), [(ME, Revision(1), 1)]);
-    b.drop_origin(2, ME);
+    replicate_changes(1, &a, &mut b);
+    assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, Revision(1), 1)]);
+    b.drop_origin(2, LOCAL_ORIGIN);
     assert_eq!(visible_instances(&b, "s"), [(2, true)]);
     assert_eq!(b.origins().count(), 0);
 }
 
 #[test]
 fn operator_overrides_take_precedence_over_clients() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     let off = InstanceOverride {
         enabled: Some(false),
         ..InstanceOverride::default()
     };
-    registry.set_override(1, &service("s"), &at(1), Some(off));
+    registry.set_override(1, &service("s"), &endpoint_with_port(1), Some(off));
     assert_eq!(visible_instances(&registry, "s"), []);
     register(&mut registry, 2, &Owner::Beats, "s", 1);
     assert_eq!(
@@ -543,18 +559,25 @@ fn operator_overrides_take_precedence_over_clients() {
         ..Filter::default()
     };
     assert_eq!(registry.view(&service("s"), &all).unwrap().hosts.len(), 1);
-    registry.set_override(3, &service("s"), &at(1), None);
+    registry.set_override(3, &service("s"), &endpoint_with_port(1), None);
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
 }
 
 #[test]
 fn protection_threshold_reports_all_instances_healthy() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     for port in 1..=4 {
         let healthy = port == 1;
         let owner = connection("c");
         registry
-            .register(0, &owner, &service("s"), &at(port), instance(1.0), healthy)
+            .register(
+                0,
+                &owner,
+                &service("s"),
+                &endpoint_with_port(port),
+                instance(1.0),
+                healthy,
+            )
             .unwrap();
     }
     assert_eq!(
@@ -592,56 +615,80 @@ fn protection_threshold_reports_all_instances_healthy() {
 
 #[test]
 fn service_accepts_one_instance_kind() {
-    let mut registry = registry(ME);
+    let mut registry = registry(LOCAL_ORIGIN);
     let persistent = StoredInstance {
         instance: Arc::new(instance(1.0)),
         healthy: true,
     };
-    registry.set_persistent(0, &service("p"), &at(1), Some(persistent));
-    let refused = registry.register(1, &Owner::Beats, &service("p"), &at(2), instance(1.0), true);
+    registry.set_persistent_instance(0, &service("p"), &endpoint_with_port(1), Some(persistent));
+    let refused = registry.register(
+        1,
+        &Owner::Beats,
+        &service("p"),
+        &endpoint_with_port(2),
+        instance(1.0),
+        true,
+    );
     assert_eq!(refused.unwrap_err().holds, Kind::Persistent);
     assert_eq!(visible_instances(&registry, "p"), [(1, true)]);
-    registry.set_persistent(2, &service("p"), &at(1), None);
-    assert_eq!(registry.kind(&service("p")), None);
+    registry.set_persistent_instance(2, &service("p"), &endpoint_with_port(1), None);
+    assert_eq!(registry.service_kind(&service("p")), None);
     register(&mut registry, 3, &Owner::Beats, "p", 2);
-    assert_eq!(registry.kind(&service("p")), Some(Kind::Ephemeral));
+    assert_eq!(registry.service_kind(&service("p")), Some(Kind::Ephemeral));
 }
 
 /// A registration is validated only against the local state of its node, so two nodes may accept different kinds
 /// concurrently.
 #[test]
 fn service_with_both_kinds_is_persistent_and_keeps_all_instances() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     let persistent = StoredInstance {
         instance: Arc::new(instance(1.0)),
         healthy: true,
     };
     register(&mut a, 0, &connection("c"), "s", 5);
     for port in [1, 9] {
-        b.set_persistent(0, &service("s"), &at(port), Some(persistent.clone()));
-        a.set_persistent(1, &service("s"), &at(port), Some(persistent.clone()));
+        b.set_persistent_instance(
+            0,
+            &service("s"),
+            &endpoint_with_port(port),
+            Some(persistent.clone()),
+        );
+        a.set_persistent_instance(
+            1,
+            &service("s"),
+            &endpoint_with_port(port),
+            Some(persistent.clone()),
+        );
     }
-    send(1, &a, &mut b);
+    replicate_changes(1, &a, &mut b);
     for node in [&mut a, &mut b] {
         assert_eq!(visible_instances(node, "s"), [(1, true), (5, true), (9, true)]);
-        assert_eq!(node.kind(&service("s")), Some(Kind::Persistent));
+        assert_eq!(node.service_kind(&service("s")), Some(Kind::Persistent));
         // An existing instance may be updated on any node, but no new one is accepted.
         for (port, may) in [(5, true), (6, false), (1, false)] {
-            let done = node.register(2, &connection("d"), &service("s"), &at(port), instance(1.0), true);
+            let done = node.register(
+                2,
+                &connection("d"),
+                &service("s"),
+                &endpoint_with_port(port),
+                instance(1.0),
+                true,
+            );
             assert_eq!(done.is_ok(), may, "{port}");
         }
         let set = |ports: &[u16]| {
             ports
                 .iter()
-                .map(|port| (at(*port), instance(1.0), true))
+                .map(|port| (endpoint_with_port(*port), instance(1.0), true))
                 .collect()
         };
         assert!(
-            node.register_set(2, &"d".into(), &service("s"), set(&[5, 6]))
+            node.register_instance_batch(2, &"d".into(), &service("s"), set(&[5, 6]))
                 .is_err()
         );
         assert!(
-            node.register_set(2, &"d".into(), &service("s"), set(&[5]))
+            node.register_instance_batch(2, &"d".into(), &service("s"), set(&[5]))
                 .is_ok()
         );
     }
@@ -649,14 +696,21 @@ fn service_with_both_kinds_is_persistent_and_keeps_all_instances() {
     a.disconnect(3, &"c".into());
     a.disconnect(3, &"d".into());
     b.disconnect(3, &"d".into());
-    send(4, &a, &mut b);
+    replicate_changes(4, &a, &mut b);
     assert_eq!(visible_instances(&b, "s"), [(1, true), (9, true)]);
     assert!(
-        b.register(5, &connection("e"), &service("s"), &at(5), instance(1.0), true)
-            .is_err()
+        b.register(
+            5,
+            &connection("e"),
+            &service("s"),
+            &endpoint_with_port(5),
+            instance(1.0),
+            true
+        )
+        .is_err()
     );
     for port in [1, 9] {
-        b.set_persistent(6, &service("s"), &at(port), None);
+        b.set_persistent_instance(6, &service("s"), &endpoint_with_port(port), None);
     }
-    assert_eq!(b.kind(&service("s")), None);
+    assert_eq!(b.service_kind(&service("s")), None);
 }

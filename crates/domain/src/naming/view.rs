@@ -138,7 +138,7 @@ pub struct ServiceCounts {
 
 impl ServiceCounts {
     /// Returns the number of unhealthy instances that were not taken offline.
-    pub fn failing(&self) -> usize {
+    pub fn unhealthy_online_count(&self) -> usize {
         self.instances - self.serving - self.out
     }
 }

@@ -25,7 +25,7 @@ impl<T> Default for TimerWheel<T> {
 
 impl<T> TimerWheel<T> {
     /// Sets a timer for `item` that fires at `at_ms`.
-    pub(super) fn set(&mut self, at_ms: u64, item: T) {
+    pub(super) fn schedule(&mut self, at_ms: u64, item: T) {
         self.slots.entry(at_ms.div_ceil(SLOT_MS)).or_default().push(item);
     }
 
@@ -55,7 +55,7 @@ mod tests {
     fn timers_fire_within_one_slot_after_deadline() {
         let mut wheel = TimerWheel::default();
         for at in [0, 1, 99, 100, 101, 250, 30_000] {
-            wheel.set(at, at);
+            wheel.schedule(at, at);
         }
         let mut taken = Vec::new();
         for now in 0..=30_000 {
@@ -72,7 +72,7 @@ mod tests {
     fn due_timers_are_returned_in_batches() {
         let mut wheel = TimerWheel::default();
         for at in [100, 100, 100, 200, 200, 900] {
-            wheel.set(at, at);
+            wheel.schedule(at, at);
         }
         assert_eq!(wheel.take_due(300, 2), [100, 100]);
         assert_eq!(wheel.take_due(300, 2), [100, 200]);

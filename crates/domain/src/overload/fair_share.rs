@@ -23,12 +23,12 @@ pub(super) const QUOTA_MIN: f64 = 500.0;
 /// Burst allowance of a quota: the requests allowed for this duration may pass without delay.
 const BURST: Duration = Duration::from_millis(250);
 /// Time for which a node must be overloaded before it is under pressure.
-const PRESSURE_BEGINS_AFTER: Duration = Duration::from_millis(100);
+const PRESSURE_START_DELAY: Duration = Duration::from_millis(100);
 /// Time without overload and without a delay after which the pressure ends.
-const PRESSURE_ENDS_AFTER: Duration = Duration::from_secs(1);
+const PRESSURE_END_DELAY: Duration = Duration::from_secs(1);
 /// Administrator requests per second and address that bypass the quota. Additional ones are treated as ordinary
 /// requests, because entire fleets log in as an administrator.
-const PRIVILEGED_MAX: u32 = 64;
+const ADMIN_REQUESTS_PER_SECOND_MAX: u32 = 64;
 /// A client is evicted when its decayed cost falls below this value. That takes 5 s after one read, the request
 /// interval of an idle SDK.
 const EVICTION_THRESHOLD: f64 = 0.005;
@@ -56,14 +56,14 @@ pub(super) struct FairShareThrottle {
     /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
     share: Option<f64>,
     /// Usage of each client. Empty while the node is not under pressure.
-    accounts: HashMap<Client, Account>,
+    accounts: HashMap<Client, ClientUsage>,
     /// Length of the accounting period in seconds, decayed like the costs.
     seconds: f64,
     ticked: Duration,
 }
 
 #[derive(Debug, Default)]
-struct Account {
+struct ClientUsage {
     /// Cost of the client's requests. It decays to 1/e in one second.
     used: f64,
     pace: GcraLimiter,
@@ -72,7 +72,7 @@ struct Account {
 }
 
 impl FairShareThrottle {
-    pub(super) fn has_pressure(&self) -> bool {
+    pub(super) fn is_under_pressure(&self) -> bool {
         self.pressed.is_some()
     }
 
@@ -83,11 +83,11 @@ impl FairShareThrottle {
             // One late measurement does not indicate pressure: the process may have been paused.
             let has_lasted = self
                 .over_since
-                .is_some_and(|since| now >= since + PRESSURE_BEGINS_AFTER);
+                .is_some_and(|since| now >= since + PRESSURE_START_DELAY);
             self.pressed = has_lasted.then_some(now);
             return;
         };
-        if strain != LoadLevel::Over && now >= pressed + PRESSURE_ENDS_AFTER {
+        if strain != LoadLevel::Over && now >= pressed + PRESSURE_END_DELAY {
             *self = FairShareThrottle {
                 ticked: now,
                 ..FairShareThrottle::default()
@@ -100,13 +100,13 @@ impl FairShareThrottle {
             // Clients above the initial quota get no burst, because their requests already fill the queues.
             let busy = self.accounts.values_mut();
             busy.filter(|account| account.used > share * self.seconds)
-                .for_each(|account| account.pace = GcraLimiter::paid_until(now + BURST));
+                .for_each(|account| account.pace = GcraLimiter::with_theoretical_arrival_time(now + BURST));
         }
         self.share = share;
         if strain == LoadLevel::Over {
             self.pressed = Some(now);
         }
-        self.decay(now, (-passed.as_secs_f64()).exp());
+        self.decay_usage(now, (-passed.as_secs_f64()).exp());
     }
 
     fn next_quota(&self, strain: LoadLevel) -> Option<f64> {
@@ -127,7 +127,7 @@ impl FairShareThrottle {
         Some(share.max(lowest))
     }
 
-    fn decay(&mut self, now: Duration, factor: f64) {
+    fn decay_usage(&mut self, now: Duration, factor: f64) {
         // A full table evicts more clients, to free space for a busy client that is not tracked yet.
         let forgotten_below = match self.accounts.len() >= CLIENTS_MAX {
             true => QUOTA_MIN / 10.0 * self.seconds * factor,
@@ -136,24 +136,25 @@ impl FairShareThrottle {
         self.seconds *= factor;
         self.accounts.retain(|_, account| {
             account.used *= factor;
-            account.used >= forgotten_below || account.pace.wait(now, 0, QUOTA_MIN, BURST) > Duration::ZERO
+            account.used >= forgotten_below
+                || account.pace.required_delay(now, 0, QUOTA_MIN, BURST) > Duration::ZERO
         });
     }
 
     /// How long a request must wait under its client's quota.
-    pub(super) fn wait(&mut self, request: &Request<'_>, now: Duration) -> Duration {
+    pub(super) fn required_delay(&mut self, request: &Request<'_>, now: Duration) -> Duration {
         let (Some(share), Some(account)) = (self.share, self.accounts.get_mut(&request.client)) else {
             return Duration::ZERO;
         };
         if request.is_administrator {
             let (second, count) = account.privileged;
             let count = if second == now.as_secs() { count } else { 0 };
-            if count < PRIVILEGED_MAX {
+            if count < ADMIN_REQUESTS_PER_SECOND_MAX {
                 account.privileged = (now.as_secs(), count + 1);
                 return Duration::ZERO;
             }
         }
-        let wait = account.pace.wait(now, cost(request), share, BURST);
+        let wait = account.pace.required_delay(now, cost(request), share, BURST);
         if !wait.is_zero() {
             self.pressed = Some(now);
         }
@@ -162,7 +163,7 @@ impl FairShareThrottle {
 
     pub(super) fn charge(&mut self, client: Client, cost: u32, now: Duration) {
         let is_full = self.accounts.len() >= CLIENTS_MAX && !self.accounts.contains_key(&client);
-        if !self.has_pressure() || is_full {
+        if !self.is_under_pressure() || is_full {
             return;
         }
         let account = self.accounts.entry(client).or_default();
@@ -175,7 +176,7 @@ impl FairShareThrottle {
     }
 
     #[cfg(test)]
-    pub(super) fn clients(&self) -> usize {
+    pub(super) fn client_count(&self) -> usize {
         self.accounts.len()
     }
 }

@@ -73,7 +73,7 @@ impl Limit {
     }
 
     /// Whether this limit applies to the user or API token with this name.
-    pub(super) fn applies_to(&self, user: &str) -> bool {
+    pub(super) fn matches_user(&self, user: &str) -> bool {
         self.user.is_empty() || self.user == user || self.user == token_name_of(user)
     }
 

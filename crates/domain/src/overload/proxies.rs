@@ -1,8 +1,8 @@
 //! Distinguishes a proxy restart from the shutdown of the applications behind it.
 //!
-//! Both close connections without a deregistration. So the instances of such a connection are held for [`WINDOW`]. If
+//! Both close connections without a deregistration. So the instances of such a connection are held for [`FAILURE_DETECTION_WINDOW`]. If
 //! more than half of the proxy's connections close within that time, the proxy has failed, and the instances are
-//! retained for [`RETENTION`].
+//! retained for [`INSTANCE_RETENTION`].
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -10,19 +10,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Time within which connections count as having closed together.
-const WINDOW: Duration = Duration::from_secs(2);
+const FAILURE_DETECTION_WINDOW: Duration = Duration::from_secs(2);
 /// Fewer closed connections than this count as a proxy failure only if no other connection remains, as in a small
 /// deployment.
 const CLOSED_CONNECTIONS_MIN: usize = 50;
 /// Maximum time for which instances are retained after a proxy failure.
-const RETENTION: Duration = Duration::from_secs(60);
+const INSTANCE_RETENTION: Duration = Duration::from_secs(60);
 /// Maximum time that one step advances. While the process is paused, clients have no chance to reconnect.
-const STEP_MAX: Duration = Duration::from_millis(500);
+const CLOCK_STEP_MAX: Duration = Duration::from_millis(500);
 
 /// Tracks the connections from configured proxies. Its size is bounded by the open and recently closed connections.
 #[derive(Debug, Default)]
 pub struct ProxyFailureDetector {
-    /// Running time of the process, as accumulated by [`ProxyFailureDetector::advance`].
+    /// Running time of the process, as accumulated by [`ProxyFailureDetector::advance_time`].
     now: Duration,
     proxies: HashMap<IpAddr, Proxy>,
 }
@@ -40,12 +40,12 @@ struct Proxy {
 
 impl ProxyFailureDetector {
     /// Records a new connection from a proxy.
-    pub fn opened(&mut self, proxy: IpAddr) {
+    pub fn on_connection_opened(&mut self, proxy: IpAddr) {
         self.proxies.entry(proxy).or_default().open += 1;
     }
 
     /// Records a closed connection from a proxy. `lost` is its ID, unless its client deregistered first.
-    pub fn ended(&mut self, proxy: IpAddr, lost: Option<Arc<str>>) {
+    pub fn on_connection_closed(&mut self, proxy: IpAddr, lost: Option<Arc<str>>) {
         let proxy = self.proxies.entry(proxy).or_default();
         proxy.open = proxy.open.saturating_sub(1);
         let Some(connection) = lost else { return };
@@ -58,13 +58,18 @@ impl ProxyFailureDetector {
     }
 
     /// Advances the time. Returns the connections whose instances must be removed now.
-    pub fn advance(&mut self, passed: Duration) -> Vec<Arc<str>> {
-        self.now += passed.min(STEP_MAX);
+    pub fn advance_time(&mut self, passed: Duration) -> Vec<Arc<str>> {
+        self.now += passed.min(CLOCK_STEP_MAX);
         let (now, mut over) = (self.now, Vec::new());
         self.proxies.retain(|_, proxy| {
-            let old = proxy.ended.partition_point(|at| *at + WINDOW <= now);
+            let old = proxy
+                .ended
+                .partition_point(|at| *at + FAILURE_DETECTION_WINDOW <= now);
             proxy.ended.drain(..old);
-            for (connections, time) in [(&mut proxy.held, WINDOW), (&mut proxy.kept, RETENTION)] {
+            for (connections, time) in [
+                (&mut proxy.held, FAILURE_DETECTION_WINDOW),
+                (&mut proxy.kept, INSTANCE_RETENTION),
+            ] {
                 let old = connections.partition_point(|(at, _)| *at + time <= now);
                 over.extend(connections.drain(..old).map(|(_, connection)| connection));
             }
@@ -80,13 +85,13 @@ impl ProxyFailureDetector {
     }
 
     /// The connections whose instances are retained after a proxy failure.
-    pub fn kept(&self) -> impl Iterator<Item = &Arc<str>> {
+    pub fn retained_connections(&self) -> impl Iterator<Item = &Arc<str>> {
         let kept = self.proxies.values().flat_map(|proxy| &proxy.kept);
         kept.map(|(_, connection)| connection)
     }
 
     /// The proxies that have failed within the last minute.
-    pub fn failed(&self) -> impl Iterator<Item = IpAddr> {
+    pub fn failed_proxies(&self) -> impl Iterator<Item = IpAddr> {
         let failed = self.proxies.iter().filter(|(_, proxy)| !proxy.kept.is_empty());
         failed.map(|(address, _)| *address)
     }

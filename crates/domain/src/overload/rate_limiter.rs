@@ -10,17 +10,18 @@ pub(super) struct GcraLimiter {
 }
 
 impl GcraLimiter {
-    pub(super) fn paid_until(paid: Duration) -> GcraLimiter {
+    pub(super) fn with_theoretical_arrival_time(paid: Duration) -> GcraLimiter {
         GcraLimiter { paid }
     }
 
     /// How long a request must wait at `rate` per second, with a burst allowance of `burst`.
-    pub(super) fn wait(self, now: Duration, cost: u32, rate: f64, burst: Duration) -> Duration {
-        self.paid_with(now, cost, rate).saturating_sub(now + burst)
+    pub(super) fn required_delay(self, now: Duration, cost: u32, rate: f64, burst: Duration) -> Duration {
+        self.next_theoretical_arrival_time(now, cost, rate)
+            .saturating_sub(now + burst)
     }
 
     pub(super) fn charge(&mut self, now: Duration, cost: u32, rate: f64) {
-        self.paid = self.paid_with(now, cost, rate);
+        self.paid = self.next_theoretical_arrival_time(now, cost, rate);
     }
 
     /// Caps the debt so that it is paid off by this time.
@@ -33,7 +34,7 @@ impl GcraLimiter {
         self.paid <= now
     }
 
-    fn paid_with(self, now: Duration, cost: u32, rate: f64) -> Duration {
+    fn next_theoretical_arrival_time(self, now: Duration, cost: u32, rate: f64) -> Duration {
         // At a rate of 0, the debt is never paid off.
         let takes = Duration::try_from_secs_f64(f64::from(cost) / rate).unwrap_or(Duration::MAX);
         self.paid.max(now).saturating_add(takes)

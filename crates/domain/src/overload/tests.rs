@@ -16,7 +16,7 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-fn read(number: u32) -> Request<'static> {
+fn read_request(number: u32) -> Request<'static> {
     Request {
         client: Client {
             address: Ipv4Addr::from_bits((10 << 24) + number).into(),
@@ -28,13 +28,13 @@ fn read(number: u32) -> Request<'static> {
     }
 }
 
-fn limited(limit: Limit) -> AdmissionController {
+fn controller_with_limit(limit: Limit) -> AdmissionController {
     let mut gate = AdmissionController::default();
     gate.set_limits(vec![(1, limit)]);
     gate
 }
 
-fn of_network(requests: u32) -> Limit {
+fn network_limit(requests: u32) -> Limit {
     Limit {
         address: "10.0.0.0/8".to_owned(),
         requests: Some(requests),
@@ -45,7 +45,7 @@ fn of_network(requests: u32) -> Limit {
 /// Simulates clients that send at constant rates for some seconds, to a node whose load level depends on the admitted
 /// rate. Returns, for each client, the number of requests that did not start immediately, and the admitted rate in the
 /// last second.
-fn run(
+fn simulate_clients(
     gate: &mut AdmissionController,
     from_s: u64,
     to_s: u64,
@@ -58,7 +58,7 @@ fn run(
         for (number, rate) in (0..).zip(rates) {
             for step in 0..rate / 20 {
                 let at = now + TICK * step / (rate / 20);
-                let verdict = gate.decide(&read(number), at);
+                let verdict = gate.admit_request(&read_request(number), at);
                 delayed[number as usize] += u32::from(verdict != AdmissionDecision::Go);
                 match verdict {
                     AdmissionDecision::Go => *starts.entry(at.as_millis() / 50).or_default() += 1,
@@ -82,8 +82,8 @@ fn run(
 fn slow_machine_never_delays_single_or_equal_clients() {
     for rates in [&[8_000][..], &[3_000, 3_000, 3_000], &[2_000, 3_000], &[20, 480]] {
         let mut gate = AdmissionController::default();
-        let (delayed, _) = run(&mut gate, 0, 5, rates, |_| LoadLevel::Over);
-        assert!(gate.has_pressure());
+        let (delayed, _) = simulate_clients(&mut gate, 0, 5, rates, |_| LoadLevel::Over);
+        assert!(gate.is_under_pressure());
         assert!(delayed.iter().all(|count| *count == 0), "{rates:?}: {delayed:?}");
     }
 }
@@ -91,14 +91,14 @@ fn slow_machine_never_delays_single_or_equal_clients() {
 #[test]
 fn idle_node_does_not_throttle_shared_address() {
     let mut gate = AdmissionController::default();
-    let (delayed, _) = run(&mut gate, 0, 3, &[20_000, 20], |_| LoadLevel::Busy);
+    let (delayed, _) = simulate_clients(&mut gate, 0, 3, &[20_000, 20], |_| LoadLevel::Busy);
     assert_eq!((delayed, gate.is_needed()), (vec![0, 0], false));
 }
 
 #[test]
 fn only_flooding_client_is_throttled() {
     let mut gate = AdmissionController::default();
-    let (delayed, started) = run(&mut gate, 0, 6, &[8_000, 20, 200], |_| LoadLevel::Over);
+    let (delayed, started) = simulate_clients(&mut gate, 0, 6, &[8_000, 20, 200], |_| LoadLevel::Over);
     assert!(delayed[0] > 0 && delayed[1..] == [0, 0], "{delayed:?}");
     assert!((700..4_000).contains(&started), "{started}");
 }
@@ -123,12 +123,12 @@ fn queue_drains_and_stays_short_during_flood() {
                 _ => LoadLevel::Busy,
             };
             gate.tick(now, strain);
-            assert_eq!(gate.decide(&read(2), now), AdmissionDecision::Go);
+            assert_eq!(gate.admit_request(&read_request(2), now), AdmissionDecision::Go);
             (due, worked) = (now + TICK, ms(0));
         }
         let takes = if has_waited { STEP / 2 } else { STEP };
         (now, worked) = (now + takes, worked + takes);
-        let verdict = (!has_waited).then(|| gate.decide(&read(1), now));
+        let verdict = (!has_waited).then(|| gate.admit_request(&read_request(1), now));
         ready.push(Reverse(match verdict {
             Some(AdmissionDecision::Wait(wait, _)) => (now + wait, true),
             _ => {
@@ -144,7 +144,7 @@ fn queue_drains_and_stays_short_during_flood() {
 #[test]
 fn pressure_ends_once_node_keeps_up_with_flood() {
     let mut gate = AdmissionController::default();
-    run(&mut gate, 0, 4, &[4_000, 20], |_| LoadLevel::Over);
+    simulate_clients(&mut gate, 0, 4, &[4_000, 20], |_| LoadLevel::Over);
     let strain = |rate| {
         if rate < 3_000 {
             LoadLevel::Idle
@@ -152,9 +152,9 @@ fn pressure_ends_once_node_keeps_up_with_flood() {
             LoadLevel::Busy
         }
     };
-    run(&mut gate, 4, 25, &[4_000, 20], strain);
+    simulate_clients(&mut gate, 4, 25, &[4_000, 20], strain);
     assert!(!gate.is_needed());
-    assert_eq!(gate.shares.clients(), 0);
+    assert_eq!(gate.shares.client_count(), 0);
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn process_pause_causes_no_pressure() {
     let mut gate = AdmissionController::default();
     gate.tick(ms(100), LoadLevel::Idle);
     gate.tick(ms(90_000), LoadLevel::Over);
-    assert!(!gate.has_pressure());
+    assert!(!gate.is_under_pressure());
 }
 
 /// Each subscription is sent after the response to the previous one, next to a quiet client on a node that never
@@ -172,14 +172,14 @@ fn gateway_completes_ten_thousand_subscriptions() {
     let (mut gate, mut now, mut ticked) = (AdmissionController::default(), Duration::ZERO, Duration::ZERO);
     for _ in 0..10_000 {
         now += Duration::from_micros(200);
-        match gate.decide(&read(1), now) {
+        match gate.admit_request(&read_request(1), now) {
             AdmissionDecision::Wait(wait, _) => now += wait,
             verdict => assert_eq!(verdict, AdmissionDecision::Go),
         }
         if now >= ticked + TICK {
             ticked = now;
             gate.tick(now, LoadLevel::Over);
-            gate.decide(&read(2), now);
+            gate.admit_request(&read_request(2), now);
         }
     }
     assert!(now > ms(4_000), "it was never slowed down");
@@ -188,23 +188,28 @@ fn gateway_completes_ten_thousand_subscriptions() {
 
 #[test]
 fn tracked_clients_are_bounded() {
-    let mut gate = limited(of_network(10));
-    run(&mut gate, 0, 1, &[], |_| LoadLevel::Over);
+    let mut gate = controller_with_limit(network_limit(10));
+    simulate_clients(&mut gate, 0, 1, &[], |_| LoadLevel::Over);
     for number in 0..2 * CLIENTS_MAX as u32 {
-        assert_eq!(gate.decide(&read(number), ms(1_000)), AdmissionDecision::Go);
+        assert_eq!(
+            gate.admit_request(&read_request(number), ms(1_000)),
+            AdmissionDecision::Go
+        );
     }
     assert_eq!(
-        (gate.shares.clients(), gate.paces.len()),
+        (gate.shares.client_count(), gate.paces.len()),
         (CLIENTS_MAX, CLIENTS_MAX)
     );
     gate.tick(ms(1_100), LoadLevel::Over);
-    assert_eq!((gate.shares.clients(), gate.paces.len()), (0, 0));
+    assert_eq!((gate.shares.client_count(), gate.paces.len()), (0, 0));
 }
 
 #[test]
 fn limit_allows_burst_then_delays_then_rejects() {
-    let mut gate = limited(of_network(2));
-    let verdicts: Vec<_> = (0..26).map(|_| gate.decide(&read(1), ms(0))).collect();
+    let mut gate = controller_with_limit(network_limit(2));
+    let verdicts: Vec<_> = (0..26)
+        .map(|_| gate.admit_request(&read_request(1), ms(0)))
+        .collect();
     let waits =
         [500, 1_000, 1_500, 2_000].map(|wait| AdmissionDecision::Wait(ms(wait), ThrottleReason::Limit(1)));
     assert_eq!(verdicts[..20], [AdmissionDecision::Go; 20]);
@@ -214,17 +219,17 @@ fn limit_allows_burst_then_delays_then_rejects() {
         [AdmissionDecision::Refuse(ThrottleReason::Limit(1)); 2]
     );
     assert_eq!(
-        gate.decide(&read(2), ms(0)),
+        gate.admit_request(&read_request(2), ms(0)),
         AdmissionDecision::Go,
         "each address has its own"
     );
     assert_eq!(
-        gate.decide(&read(1 << 24), ms(0)),
+        gate.admit_request(&read_request(1 << 24), ms(0)),
         AdmissionDecision::Go,
         "another network"
     );
     assert_eq!(
-        gate.decide(&read(1), ms(2_500)),
+        gate.admit_request(&read_request(1), ms(2_500)),
         AdmissionDecision::Go,
         "refusals cost nothing"
     );
@@ -232,7 +237,7 @@ fn limit_allows_burst_then_delays_then_rejects() {
 
 #[test]
 fn limit_matches_user_and_kind_but_not_administrators() {
-    let mut gate = limited(Limit {
+    let mut gate = controller_with_limit(Limit {
         user: "shop".to_owned(),
         writes: Some(0),
         ..Limit::default()
@@ -242,9 +247,9 @@ fn limit_matches_user_and_kind_but_not_administrators() {
             user,
             is_write,
             is_administrator,
-            ..read(1)
+            ..read_request(1)
         };
-        gate.decide(&request, ms(0))
+        gate.admit_request(&request, ms(0))
     };
     assert_eq!(
         decide("shop", true, false),
@@ -266,29 +271,34 @@ fn limit_matches_user_and_kind_but_not_administrators() {
 #[test]
 fn administrator_bypasses_quota_but_cannot_flood() {
     let mut gate = AdmissionController::default();
-    run(&mut gate, 0, 3, &[8_000, 20], |_| LoadLevel::Over);
+    simulate_clients(&mut gate, 0, 3, &[8_000, 20], |_| LoadLevel::Over);
     let request = Request {
         is_administrator: true,
-        ..read(0)
+        ..read_request(0)
     };
-    let passed = (0..100).filter(|_| gate.decide(&request, ms(3_000)) == AdmissionDecision::Go);
+    let passed = (0..100).filter(|_| gate.admit_request(&request, ms(3_000)) == AdmissionDecision::Go);
     assert_eq!(passed.count(), 64);
 }
 
 #[test]
 fn observe_only_limit_never_throttles() {
-    let mut gate = limited(Limit {
+    let mut gate = controller_with_limit(Limit {
         observes: true,
         connections: Some(3),
-        ..of_network(1)
+        ..network_limit(1)
     });
-    let verdicts: Vec<_> = (0..100).map(|_| gate.decide(&read(1), ms(0))).collect();
+    let verdicts: Vec<_> = (0..100)
+        .map(|_| gate.admit_request(&read_request(1), ms(0)))
+        .collect();
     assert_eq!(verdicts[..10], [AdmissionDecision::Go; 10]);
     assert_eq!(verdicts[10..], [AdmissionDecision::Observed(1); 90]);
-    assert_eq!(gate.decide(&read(1), ms(1_000)), AdmissionDecision::Go);
-    let address = read(1).client.address;
-    assert_eq!(gate.decide_connection(address, 3), AdmissionDecision::Go);
-    assert_eq!(gate.decide_connection(address, 4), AdmissionDecision::Observed(1));
+    assert_eq!(
+        gate.admit_request(&read_request(1), ms(1_000)),
+        AdmissionDecision::Go
+    );
+    let address = read_request(1).client.address;
+    assert_eq!(gate.admit_connection(address, 3), AdmissionDecision::Go);
+    assert_eq!(gate.admit_connection(address, 4), AdmissionDecision::Observed(1));
 }
 
 /// Random clients send their next request when the previous one has started or was rejected, under random load and
@@ -297,10 +307,10 @@ fn observe_only_limit_never_throttles() {
 fn no_client_starves() {
     for seed in 0..20 {
         let mut dice = StdRng::seed_from_u64(seed);
-        let mut gate = limited(Limit {
+        let mut gate = controller_with_limit(Limit {
             address: "10.0.0.0/30".to_owned(),
             writes: Some(dice.random_range(1..50)),
-            ..of_network(dice.random_range(1..500))
+            ..network_limit(dice.random_range(1..500))
         });
         let pauses: Vec<u64> = (0..8).map(|_| 1 << dice.random_range(1..9)).collect();
         let mut next: BinaryHeap<_> = (0..64_u32).map(|sender| Reverse((ms(0), sender % 8))).collect();
@@ -315,12 +325,12 @@ fn no_client_starves() {
             }
             let request = Request {
                 is_write: dice.random_bool(0.3),
-                ..read(number)
+                ..read_request(number)
             };
-            let wait = match gate.decide(&request, now) {
+            let wait = match gate.admit_request(&request, now) {
                 AdmissionDecision::Refuse(reason) => {
                     assert_eq!(
-                        gate.decide(&request, now),
+                        gate.admit_request(&request, now),
                         AdmissionDecision::Refuse(reason),
                         "seed {seed}"
                     );
@@ -347,37 +357,53 @@ fn no_client_starves() {
 }
 
 /// A proxy with `open` connections, of which `lost` close without a deregistration and `left` with one.
-fn proxy(open: usize, lost: usize, left: usize) -> ProxyFailureDetector {
-    let (mut proxies, address) = (ProxyFailureDetector::default(), read(1).client.address);
-    (0..open).for_each(|_| proxies.opened(address));
-    (0..lost).for_each(|number| proxies.ended(address, Some(number.to_string().into())));
-    (0..left).for_each(|_| proxies.ended(address, None));
+fn detector_after_disconnects(open: usize, lost: usize, left: usize) -> ProxyFailureDetector {
+    let (mut proxies, address) = (ProxyFailureDetector::default(), read_request(1).client.address);
+    (0..open).for_each(|_| proxies.on_connection_opened(address));
+    (0..lost).for_each(|number| proxies.on_connection_closed(address, Some(number.to_string().into())));
+    (0..left).for_each(|_| proxies.on_connection_closed(address, None));
     proxies
 }
 
-fn removed_within(proxies: &mut ProxyFailureDetector, seconds: u32) -> usize {
-    (0..seconds * 10).map(|_| proxies.advance(ms(100)).len()).sum()
+fn count_removed_connections(proxies: &mut ProxyFailureDetector, seconds: u32) -> usize {
+    (0..seconds * 10)
+        .map(|_| proxies.advance_time(ms(100)).len())
+        .sum()
 }
 
 #[test]
 fn instances_are_retained_only_on_mass_proxy_disconnect() {
     for (open, lost, left) in [(50, 49, 0), (1, 1, 0), (100, 50, 0), (100, 1, 99)] {
-        let mut proxies = proxy(open, lost, left);
-        assert_eq!(removed_within(&mut proxies, 1), 0);
-        assert_eq!(removed_within(&mut proxies, 1), lost, "{lost} of {open}");
+        let mut proxies = detector_after_disconnects(open, lost, left);
+        assert_eq!(count_removed_connections(&mut proxies, 1), 0);
+        assert_eq!(
+            count_removed_connections(&mut proxies, 1),
+            lost,
+            "{lost} of {open}"
+        );
     }
-    let mut proxies = proxy(100, 51, 0);
-    assert_eq!(removed_within(&mut proxies, 59), 0);
-    assert_eq!((proxies.kept().count(), proxies.failed().count()), (51, 1));
-    assert_eq!(removed_within(&mut proxies, 1), 51);
-    assert_eq!(proxies.failed().count(), 0);
-    assert_eq!(proxy(60, 60, 0).release_all().len(), 60);
-    assert_eq!(proxy(2, 2, 0).kept().count(), 2, "a small site");
+    let mut proxies = detector_after_disconnects(100, 51, 0);
+    assert_eq!(count_removed_connections(&mut proxies, 59), 0);
+    assert_eq!(
+        (
+            proxies.retained_connections().count(),
+            proxies.failed_proxies().count()
+        ),
+        (51, 1)
+    );
+    assert_eq!(count_removed_connections(&mut proxies, 1), 51);
+    assert_eq!(proxies.failed_proxies().count(), 0);
+    assert_eq!(detector_after_disconnects(60, 60, 0).release_all().len(), 60);
+    assert_eq!(
+        detector_after_disconnects(2, 2, 0).retained_connections().count(),
+        2,
+        "a small site"
+    );
 }
 
 #[test]
 fn process_pause_does_not_expire_retained_instances() {
-    let mut proxies = proxy(60, 60, 0);
-    assert!(proxies.advance(ms(600_000)).is_empty());
-    assert_eq!(removed_within(&mut proxies, 59), 0);
+    let mut proxies = detector_after_disconnects(60, 60, 0);
+    assert!(proxies.advance_time(ms(600_000)).is_empty());
+    assert_eq!(count_removed_connections(&mut proxies, 59), 0);
 }

@@ -4,7 +4,7 @@
 //! The reported status of external accounts is also considered.
 
 use super::{Proposal, Rules};
-use crate::access::{ADMINISTRATOR, Action, Directory, User};
+use crate::access::{ADMINISTRATOR_ROLE, Action, Directory, User};
 use crate::model::NamespaceId;
 
 /// Time after a login for which the roles of an external account stay valid for later checks, in milliseconds. Part of
@@ -22,7 +22,7 @@ pub struct Approvals {
 
 impl Approvals {
     /// The approvals of a finished proposal. The current rules do not apply to it.
-    pub fn of_finished(proposal: &Proposal) -> Approvals {
+    pub fn for_finished_proposal(proposal: &Proposal) -> Approvals {
         let given = u32::try_from(proposal.approvals.len()).unwrap_or(u32::MAX);
         Approvals { needed: given, given }
     }
@@ -46,7 +46,7 @@ pub struct ApprovalContext<'a> {
 
 impl ApprovalContext<'_> {
     /// The ID of an account, as stored in a proposal; `None` below feature level 4.
-    pub fn account(self, name: &str) -> Option<u64> {
+    pub fn account_id(self, name: &str) -> Option<u64> {
         self.has_ids.then(|| self.directory.account_id(name))
     }
 
@@ -60,13 +60,12 @@ impl ApprovalContext<'_> {
 
 impl Proposal {
     /// The approvals that the current rules require, and those that are currently valid.
-    pub fn approvals_at(&self, rules: &Rules, people: ApprovalContext<'_>) -> Approvals {
+    pub fn current_approvals(&self, rules: &Rules, people: ApprovalContext<'_>) -> Approvals {
         let asked = match &self.rules {
-            Some(wanted) => {
-                rules.approvals_needed_to_set(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
-            }
+            Some(wanted) => rules
+                .required_approvals_for_rule_change(&NamespaceId::new(&wanted.namespace_id), &wanted.rules),
             None => {
-                let needed = self.configs.iter().map(|one| one.needed(rules));
+                let needed = self.configs.iter().map(|one| one.required_approvals(rules));
                 needed.max().unwrap_or_default()
             }
         };
@@ -91,7 +90,7 @@ impl Proposal {
     }
 
     /// Whether the account with this name opened the proposal.
-    pub fn is_opened_by(&self, name: &str, people: ApprovalContext<'_>) -> bool {
+    pub fn is_author(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.author == name && people.is_same_account(name, self.accounts.get(name).copied(), self.id)
     }
 
@@ -105,7 +104,7 @@ impl Proposal {
     }
 
     /// Whether a user or API token that acts now has write permission for everything that the proposal changes.
-    pub fn may_be_published_by(&self, name: &str, people: ApprovalContext<'_>) -> bool {
+    pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.is_permitted(name, people, |_| true)
     }
 
@@ -131,15 +130,15 @@ impl Proposal {
         let roles: Vec<&str> = match (directory.user(name), directory.token_by_user_name(name)) {
             (Some(user), _) if !user.is_active() => return false,
             (Some(user), _) if is_old(user) => directory.bound_roles(name).collect(),
-            (Some(_), _) => directory.roles_of(name).collect(),
+            (Some(_), _) => directory.user_roles(name).collect(),
             (None, Some(token)) if people.now_ms < token.expires_ms => vec![&token.role],
             (None, _) => return false,
         };
         match &self.rules {
-            Some(_) => roles.contains(&ADMINISTRATOR),
+            Some(_) => roles.contains(&ADMINISTRATOR_ROLE),
             None => self.configs.iter().all(|one| {
                 one.with_permission_resource(|target| {
-                    directory.permits(roles.iter().copied(), target, Action::Write)
+                    directory.permits_action(roles.iter().copied(), target, Action::Write)
                 })
             }),
         }

@@ -36,8 +36,8 @@ pub struct ProposedAttributes {
 }
 
 impl ProposedAttributes {
-    pub(super) fn of(publish: &Publish) -> ProposedAttributes {
-        let rule = rule_of(publish);
+    pub(super) fn from_publish(publish: &Publish) -> ProposedAttributes {
+        let rule = gray_rule(publish);
         ProposedAttributes {
             app_name: publish.app_name.clone(),
             config_tags: publish.tags.as_ref().map(|tags| tags.join(",")),
@@ -66,14 +66,14 @@ pub struct AttributeChange {
 }
 
 /// The attributes that a publish would change now, including the rule of a gray version.
-pub(super) fn changes(live: Option<&PublishedVersion>, publish: &Publish) -> Vec<AttributeChange> {
+pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publish) -> Vec<AttributeChange> {
     let mut before = live
         .into_iter()
         .flat_map(|live| &live.values)
         .map(|(_, value)| value.clone());
-    let after = values(
+    let after = attribute_values(
         &publish.attributes(live.map(|live| &live.attributes)),
-        rule_of(publish),
+        gray_rule(publish),
     );
     let all = after.into_iter().map(|(name, proposed)| AttributeChange {
         name,
@@ -83,14 +83,14 @@ pub(super) fn changes(live: Option<&PublishedVersion>, publish: &Publish) -> Vec
     all.filter(|change| change.live != change.proposed).collect()
 }
 
-fn rule_of(publish: &Publish) -> Option<&GrayRule> {
+fn gray_rule(publish: &Publish) -> Option<&GrayRule> {
     match &publish.variant {
         VersionSelector::Formal => None,
         VersionSelector::Gray { rule, .. } => Some(rule),
     }
 }
 
-pub(super) fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
+pub(super) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
     // The pattern has no `..`, so that a new attribute cannot be forgotten.
     let Attributes {
         kind,

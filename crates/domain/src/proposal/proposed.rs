@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::attributes::{self, AttributeValues};
 use super::{Proposal, Rules, is_default};
 use crate::access::Resource;
-use crate::ai::resource::{Key, Kind, Put};
-use crate::config::batch::{Expected, Step, StepChange, StoredConfigVersions};
+use crate::ai::resource::{AiResourceWrite, Key, Kind};
+use crate::config::batch::{Step, StepChange, StepPrecondition, StoredConfigVersions};
 use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
 
 /// A proposed change of a config, prompt or skill.
@@ -56,12 +56,12 @@ pub struct PublishedVersion {
 
 impl PublishedVersion {
     /// The gray version with this name, or the stable version for an empty name.
-    pub fn of(stored: &StoredConfigVersions, gray_name: &str) -> Option<PublishedVersion> {
+    pub fn from_stored_versions(stored: &StoredConfigVersions, gray_name: &str) -> Option<PublishedVersion> {
         let live = |md5, content: &Bytes, all: &Attributes, rule| PublishedVersion {
             md5,
             content: content.clone(),
             attributes: all.clone(),
-            values: attributes::values(all, rule),
+            values: attributes::attribute_values(all, rule),
         };
         if gray_name.is_empty() {
             let entry = stored.formal.as_ref()?;
@@ -83,16 +83,16 @@ impl PublishedVersion {
 
 impl ProposedChange {
     /// Describes the change of a config.
-    pub fn of_step(step: &Step) -> ProposedChange {
+    pub fn from_batch_step(step: &Step) -> ProposedChange {
         let key = step.key();
         ProposedChange {
             namespace_id: key.public_namespace().to_owned(),
             group_name: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
-            gray_name: step.variant().unwrap_or_default().to_owned(),
+            gray_name: step.gray_name().unwrap_or_default().to_owned(),
             old_md5: match step.expected {
-                Expected::Content(md5) => md5.to_string(),
-                Expected::Anything | Expected::Nothing => String::new(),
+                StepPrecondition::Content(md5) => md5.to_string(),
+                StepPrecondition::Anything | StepPrecondition::Nothing => String::new(),
             },
             new_md5: match &step.change {
                 StepChange::Publish(publish) => publish.md5.to_string(),
@@ -103,7 +103,7 @@ impl ProposedChange {
     }
 
     /// Describes the change of a prompt or a skill. The new MD5 is derived from the MD5s of its versions.
-    pub fn of_resource(put: &Put) -> ProposedChange {
+    pub fn from_ai_resource_write(put: &AiResourceWrite) -> ProposedChange {
         let new_md5 = put.resource.as_ref().map(|resource| {
             let versions = resource.versions.iter().map(|version| version.md5.to_string());
             Md5::of(versions.collect::<String>().as_bytes()).to_string()
@@ -148,10 +148,10 @@ impl ProposedChange {
     }
 
     /// Number of approvals that this change requires.
-    pub(super) fn needed(&self, rules: &Rules) -> u32 {
+    pub(super) fn required_approvals(&self, rules: &Rules) -> u32 {
         match self.resource() {
-            Some(key) => rules.needed_for_resource(&key),
-            None => rules.needed(&self.key()),
+            Some(key) => rules.required_approvals_for_resource(&key),
+            None => rules.required_approvals(&self.key()),
         }
     }
 
@@ -165,18 +165,18 @@ impl ProposedChange {
     }
 
     /// Whether the config still has the attributes that the change is based on.
-    pub fn has_attributes_of(&self, live: Option<&PublishedVersion>) -> bool {
+    pub fn base_attributes_match(&self, live: Option<&PublishedVersion>) -> bool {
         self.old_attributes.is_empty() || live.is_none_or(|live| live.attributes_md5() == self.old_attributes)
     }
 
     /// Whether the config still has the content and the attributes that the change is based on.
-    pub fn is_based_on(&self, live: Option<&PublishedVersion>) -> bool {
-        live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.has_attributes_of(live)
+    pub fn base_version_matches(&self, live: Option<&PublishedVersion>) -> bool {
+        live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.base_attributes_match(live)
     }
 
     /// Whether this change builds on an earlier one: both have the same base version, or this one is based on the
     /// other's content.
-    pub fn builds_on(&self, earlier: &ProposedChange) -> bool {
+    pub fn depends_on_change(&self, earlier: &ProposedChange) -> bool {
         let attributes = [&self.old_attributes, &earlier.old_attributes];
         let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
         self.resource_revision.is_none()
@@ -188,15 +188,15 @@ impl ProposedChange {
 
 impl Proposal {
     /// Whether the proposal has a target in common with any of these changes.
-    pub fn changes_any_of(&self, others: &[ProposedChange]) -> bool {
+    pub fn has_common_target(&self, others: &[ProposedChange]) -> bool {
         self.configs
             .iter()
             .any(|own| others.iter().any(|other| own.has_same_target(other)))
     }
 
     /// Whether both proposals are scheduled, and this one is published first.
-    pub fn is_before(&self, other: &Proposal) -> bool {
-        let times = self.due_ms().zip(other.due_ms());
+    pub fn is_scheduled_earlier(&self, other: &Proposal) -> bool {
+        let times = self.scheduled_time_ms().zip(other.scheduled_time_ms());
         times.is_some_and(|(own, others)| (own, self.id) < (others, other.id))
     }
 }

@@ -79,7 +79,7 @@ impl ResourceView {
     ///
     /// # Errors
     /// Any error from `content`, which reads a version.
-    pub fn of<E>(
+    pub fn for_comparison<E>(
         kind: Kind,
         resource: &Resource,
         other: Option<&Resource>,
@@ -143,13 +143,13 @@ impl Content {
             Kind::Prompt => Prompt::read(stored)
                 .map(Content::Prompt)
                 .map_err(|error| error.to_string()),
-            Kind::Skill => files_in(stored).map(Content::Files),
+            Kind::Skill => skill_file_views(stored).map(Content::Files),
         };
         read.unwrap_or_else(Content::Error)
     }
 }
 
-fn files_in(packed: &[u8]) -> Result<Vec<SkillFileView>, String> {
+fn skill_file_views(packed: &[u8]) -> Result<Vec<SkillFileView>, String> {
     let files = skill::unpack(packed).map_err(|error| error.to_string())?;
     let mut room = FILES_SHOWN_BYTES_MAX;
     let shown = files.iter().map(|(path, file)| {

@@ -107,7 +107,7 @@ pub struct EarlierScheduledChange {
 
 impl ProposedContent {
     /// Describes the change of a config; without `publish` it is a removal.
-    pub fn of_config(
+    pub fn from_config_change(
         proposed: &ProposedChange,
         publish: Option<&Publish>,
         live: Option<&PublishedVersion>,
@@ -118,7 +118,7 @@ impl ProposedContent {
         };
         let format = publish
             .filter(is_plain)
-            .and_then(|publish| Format::of(publish.kind, &proposed.data_id));
+            .and_then(|publish| Format::for_config(publish.kind, &proposed.data_id));
         let checked = format
             .zip(content.as_deref())
             .map(|(format, text)| syntax::check(format, text));
@@ -128,8 +128,9 @@ impl ProposedContent {
             r#type: publish.map(|publish| publish.kind.as_str()),
             live: live.map(|live| lossy_text(&live.content)),
             live_md5: live.map(|live| live.md5.to_string()).unwrap_or_default(),
-            attributes: publish.map(ProposedAttributes::of),
-            changed_attributes: publish.map_or_else(Vec::new, |publish| attributes::changes(live, publish)),
+            attributes: publish.map(ProposedAttributes::from_publish),
+            changed_attributes: publish
+                .map_or_else(Vec::new, |publish| attributes::attribute_changes(live, publish)),
             ..ProposedContent::default()
         }
     }

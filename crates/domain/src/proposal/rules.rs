@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::is_default;
-use crate::access::{self, ADMINISTRATOR, Action, Directory, Resource};
+use crate::access::{self, ADMINISTRATOR_ROLE, Action, Directory, Resource};
 use crate::ai::resource::{Key, Kind};
 use crate::config::Pattern;
 use crate::model::{ConfigKey, NamespaceId};
@@ -37,7 +37,7 @@ pub const AI_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(1).1;
 const MACHINE_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
 
 /// Maximum number of names in each list of a [`RulesPreview`].
-const NAMES_MAX: usize = 100;
+const PREVIEW_NAMES_MAX: usize = 100;
 
 /// An approval rule of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,15 +77,18 @@ pub struct RulesPreview {
 
 impl RulesPreview {
     /// Computes the effect of a namespace's rules with the current users.
-    pub fn of(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> RulesPreview {
+    pub fn for_namespace(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> RulesPreview {
         let users = |may: &dyn Fn(&str) -> bool| -> Vec<String> {
             let found = directory
                 .users()
                 .filter(|(name, user)| user.is_active() && may(name));
-            found.take(NAMES_MAX).map(|(name, _)| name.to_owned()).collect()
+            found
+                .take(PREVIEW_NAMES_MAX)
+                .map(|(name, _)| name.to_owned())
+                .collect()
         };
         let mut outlook = RulesPreview {
-            administrators: users(&|name| directory.has_role(name, ADMINISTRATOR)),
+            administrators: users(&|name| directory.has_role(name, ADMINISTRATOR_ROLE)),
             ..RulesPreview::default()
         };
         for rule in rules {
@@ -99,7 +102,8 @@ impl RulesPreview {
                     ..Resource::all(access::Kind::Config, namespace.as_str())
                 },
             };
-            let found = users(&|user| directory.permits(directory.roles_of(user), &target, Action::Write));
+            let found =
+                users(&|user| directory.permits_action(directory.user_roles(user), &target, Action::Write));
             let (count, needed) = (found.len(), rule.approvals as usize + 1);
             if rule.approvals > 0 && count < needed {
                 let text = format!(
@@ -123,7 +127,7 @@ impl RulesPreview {
         if strictest > 0 && count < needed {
             let text = format!(
                 "relaxing these rules later requires {needed} administrators, and the cluster has {count}. To add one, \
-                 assign the role {ADMINISTRATOR} in the console, or run `rnacos role add {ADMINISTRATOR} USER`"
+                 assign the role {ADMINISTRATOR_ROLE} in the console, or run `rnacos role add {ADMINISTRATOR_ROLE} USER`"
             );
             outlook.warnings.push(text);
         }
@@ -143,14 +147,14 @@ impl RulesPreview {
 impl Rule {
     /// The stored form of the rule, which depends on whether feature level 4 is active.
     #[must_use]
-    pub fn stored(&self, has_checks: bool) -> Rule {
+    pub fn to_stored_form(&self, has_checks: bool) -> Rule {
         Rule {
             covers_resources: has_checks && Kind::parse(&self.group_name).is_some(),
             ..self.clone()
         }
     }
 
-    fn covers(&self, key: &ConfigKey) -> bool {
+    fn matches_config(&self, key: &ConfigKey) -> bool {
         let is_named = self.group_name == key.group() || !MACHINE_WRITTEN_GROUPS.contains(&key.group());
         is_named
             && Pattern::blur(&self.group_name).matches(key.group())
@@ -178,29 +182,31 @@ impl Rules {
     }
 
     /// The rules of a namespace.
-    pub fn of(&self, namespace: &NamespaceId) -> &[Rule] {
+    pub fn for_namespace(&self, namespace: &NamespaceId) -> &[Rule] {
         self.0.get(namespace).map_or(&[], Vec::as_slice)
     }
 
     /// Number of approvals required to change this config.
-    pub fn needed(&self, key: &ConfigKey) -> u32 {
+    pub fn required_approvals(&self, key: &ConfigKey) -> u32 {
         if self.0.is_empty() {
             return 0;
         }
-        let rules = self.of(&NamespaceId::new(key.namespace())).iter();
-        let needed = rules.filter(|rule| rule.covers(key)).map(|rule| rule.approvals);
+        let rules = self.for_namespace(&NamespaceId::new(key.namespace())).iter();
+        let needed = rules
+            .filter(|rule| rule.matches_config(key))
+            .map(|rule| rule.approvals);
         needed.max().unwrap_or_default()
     }
 
     /// Number of approvals required to change this prompt or skill. Below feature level 4 this is always 0.
-    pub fn needed_for_resource(&self, key: &Key) -> u32 {
+    pub fn required_approvals_for_resource(&self, key: &Key) -> u32 {
         let covers = |rule: &&Rule| {
             rule.covers_resources
                 && rule.group_name == key.kind.as_str()
                 && Pattern::blur(&rule.data_id).matches(&key.name)
         };
         let needed = self
-            .of(&key.namespace)
+            .for_namespace(&key.namespace)
             .iter()
             .filter(covers)
             .map(|rule| rule.approvals);
@@ -208,25 +214,27 @@ impl Rules {
     }
 
     /// Whether a rule of this namespace requires approvals.
-    pub fn requires_approval_in(&self, namespace: &NamespaceId) -> bool {
-        self.of(namespace).iter().any(|rule| rule.approvals > 0)
+    pub fn namespace_requires_approval(&self, namespace: &NamespaceId) -> bool {
+        self.for_namespace(namespace)
+            .iter()
+            .any(|rule| rule.approvals > 0)
     }
 
     /// Whether `wanted` is at least as strict as the current rules of a namespace.
-    pub fn are_preserved_by(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
-        self.approvals_needed_to_set(namespace, wanted) == 0
+    pub fn is_replacement_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
+        self.required_approvals_for_rule_change(namespace, wanted) == 0
     }
 
     /// Number of approvals required to set these rules: that of the strictest current rule, unless they preserve all
     /// current rules.
-    pub(super) fn approvals_needed_to_set(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
+    pub(super) fn required_approvals_for_rule_change(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
         let keeps = |rule: &Rule| {
             let mut same = wanted
                 .iter()
                 .filter(|other| other.group_name == rule.group_name && other.data_id == rule.data_id);
             rule.approvals == 0 || same.any(|other| other.approvals >= rule.approvals)
         };
-        let present = self.of(namespace);
+        let present = self.for_namespace(namespace);
         if present.iter().all(keeps) {
             return 0;
         }

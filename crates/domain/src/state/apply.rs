@@ -31,12 +31,12 @@ use super::heads::{self, HeadChange};
 use super::outcome::{InvalidCommand, Outcome};
 use super::rows::{self, HistoryHead, RowError};
 use super::{HISTORY_SURPLUS_MAX, OpenError, State};
-use crate::access::{Directory, DirectoryChange, Edit as AccessEdit};
+use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
 use crate::config::batch::StoredConfigVersions;
 use crate::config::change::{self, ChangeIds, VersionsAfter, VersionsBefore};
 use crate::config::{
-    Authorship, ConfigId, Edit, Entry, GrayVersions, History, HistoryId, Operation, Publish, Removal,
-    Versions,
+    Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, Entry, GrayVersions, HistoryId, Operation,
+    Publish, Removal, Versions,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
@@ -55,14 +55,14 @@ pub(super) use crate::config::POSITION_BITS;
 #[must_use]
 pub struct AppliedRange {
     /// The result of each command, in log order. Entries without a command have none.
-    pub applied: Vec<Applied>,
+    pub applied: Vec<AppliedCommand>,
     /// The events in log order. Readers can already see the changes that the events report.
     pub events: Vec<Event>,
 }
 
 /// An applied command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct AppliedCommand {
     /// Log index of the command.
     pub index: Index,
     /// Operation ID assigned by the proposer; `None` if the envelope could not be decoded.
@@ -257,7 +257,7 @@ impl State {
         pending.batch.put(
             rows::MEMBERSHIP,
             rows::SINGLETON_KEY,
-            rows::membership(index, &configuration),
+            rows::encode_membership(index, &configuration),
         );
         self.sessions.close_non_member_sessions(&configuration);
         pending.digest -= Digest::of_membership(self.membership.as_ref());
@@ -285,7 +285,7 @@ impl State {
             Err(CommandError::Malformed(_)) => (None, Outcome::Refused(InvalidCommand::Malformed)),
             Err(source) => return Err(ApplyError::UnknownCommand { index, source }),
         };
-        pending.done.applied.push(Applied {
+        pending.done.applied.push(AppliedCommand {
             index,
             operation,
             outcome,
@@ -307,7 +307,7 @@ impl State {
             let members = self.membership.as_ref().map(|(_, configuration)| configuration);
             self.sessions.open(operation, members);
         }
-        match self.sessions.check(operation, envelope.low_watermark) {
+        match self.sessions.check_duplicate(operation, envelope.low_watermark) {
             DedupResult::Unknown => return Ok(Outcome::Unknown),
             DedupResult::Repeated(outcome) => return Ok(outcome),
             DedupResult::Fresh => {}
@@ -327,29 +327,29 @@ impl State {
                 let author = envelope.author;
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
-                    _ if !Feature::ReleaseIds.is_enabled_at(self.level) || !command.is_release() => 0,
+                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.is_release() => 0,
                     // A release can only start at an earlier entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
                 };
                 let outcome = match self.check_approval(pending, &mut command, author.as_ref()) {
                     Approval::Missing => Outcome::ApprovalMissing,
-                    given => self.execute_audited(pending, command, author, given, index)?,
+                    given => self.execute_and_audit(pending, command, author, given, index)?,
                 };
                 match first {
-                    Some(_) if outcome.is_released() => Outcome::Released(pending.release),
+                    Some(_) if outcome.is_change_applied() => Outcome::Released(pending.release),
                     _ => outcome,
                 }
             }
             Err(CommandError::Malformed(_)) => Outcome::Refused(InvalidCommand::Malformed),
             Err(source) => return Err(ApplyError::UnknownCommand { index, source }),
         };
-        self.sessions.record(operation, outcome);
+        self.sessions.record_outcome(operation, outcome);
         Ok(outcome)
     }
 
     /// Executes a command and appends its row to the audit log.
-    fn execute_audited(
+    fn execute_and_audit(
         &mut self,
         pending: &mut PendingChanges,
         command: Command,
@@ -359,22 +359,22 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let audited = author
             .as_ref()
-            .and_then(|author| Some((author, audit::describe(&command, self.level)?)));
+            .and_then(|author| Some((author, audit::describe_command(&command, self.level)?)));
         let record = match audited {
             Some((author, (action, target))) => {
                 let target = subject::audit_target(pending, &command)?.unwrap_or(target);
-                let mut record = audit::of_command(action, target, author.clone());
+                let mut record = audit::command_record(action, target, author.clone());
                 if approval == Approval::Emergency {
                     record.reason = emergency_reason(author);
                 }
-                if Feature::LocalAdministrators.is_enabled_at(self.level)
+                if Feature::LocalAdministrators.is_enabled_at_level(self.level)
                     && self.rules.any_requires_approval()
                     && creates_administrator(&command)
                 {
                     record.reason = format!("{}{NEW_ADMINISTRATOR_REASON}", audit::EMERGENCY_PREFIX);
                 }
-                if Feature::AuditSubjects.is_enabled_at(self.level) {
-                    subject::add_detail(pending, &command, author, &mut record)?;
+                if Feature::AuditSubjects.is_enabled_at_level(self.level) {
+                    subject::add_audit_detail(pending, &command, author, &mut record)?;
                 }
                 Some(record)
             }
@@ -384,9 +384,9 @@ impl State {
             Command::Proposal(edit) => {
                 self.edit_proposal(pending, *edit, &author.unwrap_or_default(), index)?
             }
-            command => self.execute(pending, command, index)?,
+            command => self.execute_command(pending, command, index)?,
         };
-        if let Some(mut record) = record.filter(|_| audit::is_change(outcome)) {
+        if let Some(mut record) = record.filter(|_| audit::outcome_changed_state(outcome)) {
             if let Outcome::ProposalDone(id) = outcome {
                 add_proposal_to_audit_row(pending, id, &mut record)?;
             }
@@ -395,7 +395,7 @@ impl State {
         Ok(outcome)
     }
 
-    fn execute(
+    fn execute_command(
         &mut self,
         pending: &mut PendingChanges,
         command: Command,
@@ -404,15 +404,15 @@ impl State {
         match command {
             Command::OpenSession => Ok(Outcome::SessionOpened),
             Command::ConfigPut(mut publish) => {
-                publish.authorship.now_ms += seeded::applied_late_ms();
-                self.put(pending, &publish, index)
+                publish.authorship.now_ms += seeded::publish_time_skew_ms();
+                self.publish_config(pending, &publish, index)
             }
             Command::ConfigRemove(removal) => {
-                let removed = self.remove(pending, &removal, index, 0)?;
+                let removed = self.remove_config(pending, &removal, index, 0)?;
                 Ok(Outcome::ConfigsRemoved(removed.into()))
             }
             Command::ConfigRemoveBatch { configs, authorship } => {
-                self.remove_batch(pending, configs, &authorship, index)
+                self.remove_config_batch(pending, configs, &authorship, index)
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
@@ -434,26 +434,26 @@ impl State {
                 rows_max,
                 retained,
             } => self.trim_history(pending, before_ms, rows_max, retained),
-            Command::RaiseFeatureLevel(level) => self.raise_level(pending, level, index),
+            Command::RaiseFeatureLevel(level) => self.raise_feature_level(pending, level, index),
             Command::Naming(command) => self.execute_naming(pending, command, index),
             Command::Access(edit) => self.edit_access(pending, &edit, index),
             Command::Lock(edit) => Ok(Outcome::Lock(self.edit_lock(pending, *edit, index)?)),
-            Command::Follow(edit) => self.edit_follow(pending, *edit, index),
+            Command::Follow(edit) => self.apply_sync_edit(pending, *edit, index),
             Command::TrimAudit { before_ms, rows_max } => self.trim_audit(pending, before_ms, rows_max),
         }
     }
 
-    fn put(
+    fn publish_config(
         &mut self,
         pending: &mut PendingChanges,
         publish: &Publish,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let StoredConfigVersions { formal, grays } = self.current(pending, &publish.key);
+        let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &publish.key);
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: Feature::FullAttributes.is_enabled_at(self.level),
+            keeps_all: Feature::FullAttributes.is_enabled_at_level(self.level),
         };
         let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
             Ok(edit) => edit,
@@ -470,7 +470,7 @@ impl State {
             edit.history.id = allocate_ids(index, publish.earlier.len() as u64).history;
             self.store_imported_history(pending, publish, index)?;
         }
-        self.store(
+        self.store_config_change(
             pending,
             StoredConfigVersions { formal, grays },
             edit,
@@ -488,12 +488,12 @@ impl State {
         publish: &Publish,
         index: Index,
     ) -> Result<(), ApplyError> {
-        let mut head = self.head(pending, &publish.key, None)?;
+        let mut head = self.history_head(pending, &publish.key, None)?;
         if !head.now.is_empty() {
             return Ok(());
         }
         for (position, change) in publish.earlier.iter().enumerate() {
-            let row = change.row(&publish.key, allocate_ids(index, position as u64));
+            let row = change.to_history_row(&publish.key, allocate_ids(index, position as u64));
             let day = append_history(
                 &mut pending.batch,
                 &mut head.now,
@@ -501,30 +501,30 @@ impl State {
                 false,
                 &publish.authorship,
             );
-            self.trim_from.lower_to(day);
+            self.trim_from.rewind_to_day(day);
         }
         pending.heads.insert(publish.key.clone(), head);
         Ok(())
     }
 
     /// Removes a config version. Returns whether there was anything to remove.
-    fn remove(
+    fn remove_config(
         &mut self,
         pending: &mut PendingChanges,
         removal: &Removal,
         index: Index,
         position: u64,
     ) -> Result<bool, ApplyError> {
-        let StoredConfigVersions { formal, grays } = self.current(pending, &removal.key);
+        let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &removal.key);
         let before = VersionsBefore {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: Feature::FullAttributes.is_enabled_at(self.level),
+            keeps_all: Feature::FullAttributes.is_enabled_at_level(self.level),
         };
         let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
             return Ok(false);
         };
-        self.store(
+        self.store_config_change(
             pending,
             StoredConfigVersions { formal, grays },
             edit,
@@ -534,7 +534,7 @@ impl State {
         Ok(true)
     }
 
-    fn remove_batch(
+    fn remove_config_batch(
         &mut self,
         pending: &mut PendingChanges,
         configs: Vec<(ConfigKey, ConfigId)>,
@@ -544,7 +544,7 @@ impl State {
         let mut count = 0;
         for (position, (key, id)) in configs.into_iter().enumerate() {
             if self
-                .current(pending, &key)
+                .current_config_versions(pending, &key)
                 .formal
                 .is_none_or(|entry| entry.id != id)
             {
@@ -555,7 +555,7 @@ impl State {
                 variant: None,
                 authorship: authorship.clone(),
             };
-            count += u32::from(self.remove(pending, &removal, index, position as u64)?);
+            count += u32::from(self.remove_config(pending, &removal, index, position as u64)?);
         }
         Ok(Outcome::ConfigsRemoved(count))
     }
@@ -563,8 +563,8 @@ impl State {
     /// Appends a row to the audit log, adding the identity source of its user.
     fn append_audit_row(&mut self, pending: &mut PendingChanges, mut record: audit::Record) {
         let source = match &pending.access {
-            Some(access) => access.source_of(&record.user).cloned(),
-            None => self.reader.access().source_of(&record.user).cloned(),
+            Some(access) => access.login_source(&record.user).cloned(),
+            None => self.reader.access_directory().login_source(&record.user).cloned(),
         };
         record.source = source.map_or_else(String::new, |source| source.to_string());
         record.release = pending.release;
@@ -573,7 +573,7 @@ impl State {
 
     /// Returns the current stable and gray versions of a config, including changes made by the log entries being
     /// applied.
-    fn current(&self, pending: &PendingChanges, key: &ConfigKey) -> StoredConfigVersions {
+    fn current_config_versions(&self, pending: &PendingChanges, key: &ConfigKey) -> StoredConfigVersions {
         let formal = pending
             .configs
             .get(key)
@@ -583,27 +583,27 @@ impl State {
             .grays
             .get(key)
             .cloned()
-            .unwrap_or_else(|| self.reader.grays(key));
+            .unwrap_or_else(|| self.reader.gray_versions(key));
         StoredConfigVersions { formal, grays }
     }
 
     /// Writes the new state of a config and the history row of the change.
-    fn store(
+    fn store_config_change(
         &mut self,
         pending: &mut PendingChanges,
         StoredConfigVersions { formal, grays }: StoredConfigVersions,
-        mut edit: Edit,
+        mut edit: ConfigChangeResult,
         authorship: &Authorship,
         index: Index,
     ) -> Result<(), ApplyError> {
         edit.history.release = pending.release;
         let key = edit.history.key.clone();
-        let mut head = self.head(pending, &key, formal.as_deref())?;
+        let mut head = self.history_head(pending, &key, formal.as_deref())?;
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
-        self.trim_from.lower_to(day);
-        if audit::is_recorded(&edit, formal.as_deref(), &grays, self.level) {
+        self.trim_from.rewind_to_day(day);
+        if audit::is_config_change_audited(&edit, formal.as_deref(), &grays, self.level) {
             let md5s = changed_md5s(&edit.after, formal.as_deref(), &grays);
-            let record = audit::of_config(&edit.history, md5s, self.level);
+            let record = audit::config_change_record(&edit.history, md5s, self.level);
             self.append_audit_row(pending, record);
         }
         pending.heads.insert(key.clone(), head);
@@ -615,7 +615,7 @@ impl State {
             VersionsAfter::Formal(detail) => {
                 after.formal = Some(detail.entry.md5);
                 pending.digest += Digest::of_config(&detail.entry);
-                let row = rows::config(&detail);
+                let row = rows::encode_config(&detail);
                 rows::put(&mut pending.batch, rows::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
@@ -625,17 +625,19 @@ impl State {
                 pending.configs.insert(key.clone(), None);
             }
             VersionsAfter::Gray(variant, all) => {
-                pending.digest += Digest::of_gray(&variant);
+                pending.digest += Digest::of_gray_version(&variant);
                 pending.batch.put(
-                    rows::GRAYS,
+                    rows::GRAY_VERSIONS,
                     &rows::gray_key(&key, &variant.name),
-                    rows::gray(&variant),
+                    rows::encode_gray_version(&variant),
                 );
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
             VersionsAfter::NoGray(name, all) => {
-                pending.batch.delete(rows::GRAYS, &rows::gray_key(&key, &name));
+                pending
+                    .batch
+                    .delete(rows::GRAY_VERSIONS, &rows::gray_key(&key, &name));
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
@@ -653,7 +655,7 @@ impl State {
 
     /// Returns the head of a config's history, including changes made by the log entries being applied. `formal` is the
     /// current stable version of the config.
-    fn head(
+    fn history_head(
         &self,
         pending: &PendingChanges,
         key: &ConfigKey,
@@ -669,7 +671,7 @@ impl State {
         };
         let head = match kept {
             Some(head) => head,
-            None => heads::look_up(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
+            None => heads::look_up_head(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
         };
         Ok(HeadChange::new(head, formal.is_some()))
     }
@@ -688,18 +690,18 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let known = pending.access.take();
-        let mut access = known.unwrap_or_else(|| self.reader.access().as_ref().clone());
-        let outcome = match access.decide(edit, index.0) {
+        let mut access = known.unwrap_or_else(|| self.reader.access_directory().as_ref().clone());
+        let outcome = match access.compute_changes(edit, index.0) {
             Ok(mut changes) => {
-                if Feature::AccessRevisions.is_enabled_at(self.level) && !changes.is_empty() {
+                if Feature::AccessRevisions.is_enabled_at_level(self.level) && !changes.is_empty() {
                     changes.push(DirectoryChange::Revision(index.0));
                 }
                 for change in changes {
-                    let (table, key, row) = rows::access::row(&change);
+                    let (table, key, row) = rows::access::encode_change(&change);
                     pending.write(table, key, row)?;
-                    access.take(change);
+                    access.apply_change(change);
                 }
-                if Feature::SecretRotation.is_enabled_at(self.level) {
+                if Feature::SecretRotation.is_enabled_at_level(self.level) {
                     record_credential_change(pending, edit, index)?;
                 }
                 pending.done.events.push(Event::AccessChanged { index });
@@ -711,7 +713,7 @@ impl State {
         Ok(outcome)
     }
 
-    fn raise_level(
+    fn raise_feature_level(
         &mut self,
         pending: &mut PendingChanges,
         level: u32,
@@ -729,10 +731,13 @@ impl State {
             pending.digest -= Digest::of_level(self.level);
             pending.digest += Digest::of_level(level);
             self.level = level;
-            let restored_ms = rows::read_restored_ms(self.tables.get(rows::LEVEL, rows::SINGLETON_KEY)?)?;
-            pending
-                .batch
-                .put(rows::LEVEL, rows::SINGLETON_KEY, rows::level(level, restored_ms));
+            let restored_ms =
+                rows::read_restored_ms(self.tables.get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?)?;
+            pending.batch.put(
+                rows::FEATURE_LEVEL,
+                rows::SINGLETON_KEY,
+                rows::encode_feature_level(level, restored_ms),
+            );
             pending
                 .done
                 .events
@@ -770,7 +775,7 @@ impl State {
                     &mut batch,
                     rows::HISTORY_HEADS,
                     key.as_bytes(),
-                    &rows::history_head(*now),
+                    &rows::encode_history_head(*now),
                 );
             }
         }
@@ -780,7 +785,7 @@ impl State {
         self.applied = point;
         self.update_cached_heads(&heads, &mut configs);
         self.digest = digest;
-        self.reader.record_points(points);
+        self.reader.record_digest_points(points);
         if let Some(followed) = followed {
             self.reader.set_sync_task(followed);
         }
@@ -830,17 +835,26 @@ impl State {
         let changes = self.sessions.take_changes();
         for node in changes.sessions {
             if let Some(session) = self.sessions.get(node) {
-                batch.put(rows::SESSIONS, &rows::session_key(node), rows::session(session));
+                batch.put(
+                    rows::SESSIONS,
+                    &rows::session_key(node),
+                    rows::encode_session(session),
+                );
             }
         }
         for (node, block) in changes.blocks {
             let outcomes = self
                 .sessions
                 .get(node)
-                .and_then(|session| rows::block(session.block(block)));
+                .and_then(|session| rows::encode_outcome_block(session.block_outcomes(block)));
             match outcomes {
-                Some(row) => rows::put(batch, rows::OUTCOMES, &rows::block_key(node, block), &row),
-                None => batch.delete(rows::OUTCOMES, &rows::block_key(node, block)),
+                Some(row) => rows::put(
+                    batch,
+                    rows::OPERATION_OUTCOMES,
+                    &rows::outcome_block_key(node, block),
+                    &row,
+                ),
+                None => batch.delete(rows::OPERATION_OUTCOMES, &rows::outcome_block_key(node, block)),
             }
         }
     }
@@ -871,7 +885,7 @@ impl HistoryHead {
 fn append_history(
     batch: &mut TablesBatch,
     head: &mut HistoryHead,
-    row: &History,
+    row: &ConfigHistoryRow,
     is_own: bool,
     authorship: &Authorship,
 ) -> u64 {
@@ -880,16 +894,16 @@ fn append_history(
     // Days never decrease within a history, regardless of the proposers' clocks. So a trim only ever removes rows from
     // the start of a history.
     let day = if head.is_empty() {
-        day_of(written_ms)
+        epoch_day(written_ms)
     } else {
-        day_of(written_ms).max(head.day)
+        epoch_day(written_ms).max(head.day)
     };
     let history_key = rows::history_key(key, head.next);
     rows::put(
         batch,
         rows::HISTORY,
         &history_key,
-        &rows::history(row, day, is_own),
+        &rows::encode_history_row(row, day, is_own),
     );
     if day != head.day || head.is_empty() {
         batch.put(rows::HISTORY_DAYS, &rows::day_key(day, key), []);
@@ -943,7 +957,7 @@ fn changed_md5s(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersi
 
 /// Digest of the version that a change replaces or removes; zero if there was none.
 fn replaced_digest(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
-    let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray(gray));
+    let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray_version(gray));
     let before = match after {
         VersionsAfter::Formal(_) | VersionsAfter::NoFormal => formal.map(Digest::of_config),
         VersionsAfter::Gray(variant, _) => gray(&variant.name),
@@ -953,7 +967,7 @@ fn replaced_digest(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVe
 }
 
 /// Converts a time to days since the Unix epoch, in UTC. Earlier times map to day 0.
-pub(super) fn day_of(ms: i64) -> u64 {
+pub(super) fn epoch_day(ms: i64) -> u64 {
     ms.div_euclid(DAY_MS).try_into().unwrap_or(0)
 }
 

@@ -9,14 +9,16 @@ use storage::TablesBatch;
 use super::command::{Author, Command, NamingCommand};
 use super::outcome::Outcome;
 use super::rows;
-use crate::access::{Edit, Kind, Resource};
+use crate::access::{DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
-use crate::ai::resource::Put;
+use crate::ai::resource::AiResourceWrite;
 use crate::config::change::VersionsAfter;
-use crate::config::{Edit as ConfigEdit, Entry, GrayVersions, History, Operation, VersionSelector};
+use crate::config::{
+    ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
+};
 use crate::follow::{SyncEdit as FollowEdit, SyncPhase};
 use crate::kinds::{Action, StoredKind, document};
-use crate::model::{Md5, date_time};
+use crate::model::{Md5, format_date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
 use crate::state::Feature;
@@ -55,14 +57,14 @@ pub struct Record {
     pub source: String,
     /// ID of the release that made the change; 0 for other changes, and below feature level 4.
     pub release: u64,
-    /// The [`VersionChange`] for a prompt or a skill, or [`Record::ADDED`] for a new webhook. Recorded since feature
+    /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded since feature
     /// level 4.
     pub detail: String,
 }
 
 impl Record {
     /// The detail of a row that records a new webhook.
-    pub const ADDED: &str = "added";
+    pub const WEBHOOK_ADDED_DETAIL: &str = "added";
 
     /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
     pub fn version_change(&self) -> Option<VersionChange> {
@@ -84,31 +86,36 @@ impl Record {
 
 /// Range of existing rows: exactly those numbered `oldest..next`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Head {
+pub(super) struct AuditRowRange {
     pub(super) oldest: u64,
     pub(super) next: u64,
 }
 
 /// The current range of rows, and the range last written to the tables.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Audit {
-    head: Head,
-    stored: Head,
+pub(super) struct AuditLogState {
+    head: AuditRowRange,
+    stored: AuditRowRange,
 }
 
-impl Audit {
-    pub(super) fn new(stored: Head) -> Audit {
-        Audit { head: stored, stored }
+impl AuditLogState {
+    pub(super) fn new(stored: AuditRowRange) -> AuditLogState {
+        AuditLogState { head: stored, stored }
     }
 
-    pub(super) fn head(&self) -> Head {
+    pub(super) fn head(&self) -> AuditRowRange {
         self.head
     }
 
     /// Adds the newest row and removes the oldest ones beyond [`ROWS_MAX`].
     pub(super) fn append(&mut self, batch: &mut TablesBatch, record: Record) {
         let key = rows::audit::key(self.head.next);
-        rows::put(batch, rows::audit::AUDIT, &key, &rows::audit::record(record));
+        rows::put(
+            batch,
+            rows::audit::AUDIT,
+            &key,
+            &rows::audit::encode_record(record),
+        );
         self.head.next += 1;
         while self.head.next - self.head.oldest > ROWS_MAX {
             self.remove_oldest(batch);
@@ -126,7 +133,7 @@ impl Audit {
             batch.put(
                 rows::audit::HEAD,
                 rows::SINGLETON_KEY,
-                rows::audit::head(self.head),
+                rows::audit::encode_head(self.head),
             );
             self.stored = self.head;
         }
@@ -142,14 +149,14 @@ pub(super) struct Md5Change {
 
 /// Whether a config change is audited. Since level 4, a no-op publish is not, because a client that repeats it would
 /// evict all other rows. `formal` and `grays` are the versions before the change.
-pub(super) fn is_recorded(
+pub(super) fn is_config_change_audited(
     edit: &ConfigEdit,
     formal: Option<&Entry>,
     grays: &GrayVersions,
     level: u32,
 ) -> bool {
-    if !Feature::AuditSubjects.is_enabled_at(level) || edit.noticeable {
-        return Feature::AuditLog.is_enabled_at(level);
+    if !Feature::AuditSubjects.is_enabled_at_level(level) || edit.noticeable {
+        return Feature::AuditLog.is_enabled_at_level(level);
     }
     match &edit.after {
         VersionsAfter::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
@@ -161,14 +168,14 @@ pub(super) fn is_recorded(
 }
 
 /// Builds the row for a config change.
-pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record {
-    let has_all = Feature::AuditReasons.is_enabled_at(level);
+pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, level: u32) -> Record {
+    let has_all = Feature::AuditReasons.is_enabled_at_level(level);
     let md5s = if has_all { md5s } else { Md5Change::default() };
     let action = match change.operation {
         Operation::Insert | Operation::Update => Action::ConfigPublish,
         Operation::Delete => Action::ConfigRemove,
     };
-    let mut target = Resource::config(&change.key).text();
+    let mut target = Resource::config(&change.key).to_match_string();
     if let VersionSelector::Gray { name, .. } = &change.variant {
         target.extend([" variant ", name]);
     }
@@ -189,8 +196,8 @@ pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record
     }
 }
 
-/// The row for any other command, from the action and target given by [`describe`] and the author.
-pub(super) fn of_command(action: Action, target: String, author: Author) -> Record {
+/// The row for any other command, from the action and target given by [`describe_command`] and the author.
+pub(super) fn command_record(action: Action, target: String, author: Author) -> Record {
     Record {
         at_ms: author.now_ms,
         user: author.user,
@@ -201,8 +208,8 @@ pub(super) fn of_command(action: Action, target: String, author: Author) -> Reco
     }
 }
 
-/// Returns whether a command known to [`describe`] has changed anything.
-pub(super) fn is_change(outcome: Outcome) -> bool {
+/// Returns whether a command known to [`describe_command`] has changed anything.
+pub(super) fn outcome_changed_state(outcome: Outcome) -> bool {
     matches!(
         outcome,
         Outcome::NamespaceDone
@@ -218,7 +225,7 @@ pub(super) fn is_change(outcome: Outcome) -> bool {
 /// tokens. `None` if the row is built elsewhere (configs), or if the command is not an administrative change. `level`
 /// is the feature level of the cluster, because all nodes must build the same row. `apply/subject.rs` supplies targets
 /// that only the state knows.
-pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)> {
+pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {
         Command::NamespaceCreate(wanted) => (Action::NamespaceCreate, wanted.id.to_string()),
         Command::NamespaceUpdate(wanted) => (Action::NamespaceUpdate, wanted.id.to_string()),
@@ -247,7 +254,7 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)
                 count => format!(" and {} more", count - 1),
             };
             let changes = match level {
-                level if Feature::AuditReasons.is_enabled_at(level) => {
+                level if Feature::AuditReasons.is_enabled_at_level(level) => {
                     format!(" ({})", describe_patch(patch))
                 }
                 _ => String::new(),
@@ -261,7 +268,7 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)
         Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
             return describe_switch(name, value, level);
         }
-        Command::Access(edit) => return describe_edit(edit, level),
+        Command::Access(edit) => return describe_access_edit(edit, level),
         Command::Follow(edit) => return describe_sync_edit(edit),
         Command::Resource(put) => describe_resource(put),
         Command::Proposal(edit) => return describe_proposal(&edit.edit),
@@ -284,13 +291,15 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)
 }
 
 fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, String)> {
-    if let Some(number) = name.strip_prefix(document::LIMIT) {
+    if let Some(number) = name.strip_prefix(document::CLIENT_LIMIT_PREFIX) {
         return Some(match limit_name(name, value) {
             Some(named) => (Action::LimitAdd, named),
             None => (Action::LimitRemove, number.to_owned()),
         });
     }
-    if !Feature::Webhooks.is_enabled_at(level) || StoredKind::of_switch(name) != StoredKind::Webhook {
+    if !Feature::Webhooks.is_enabled_at_level(level)
+        || StoredKind::from_switch_name(name) != StoredKind::Webhook
+    {
         let value = if value.len() <= VALUE_BYTES_MAX {
             value
         } else {
@@ -306,7 +315,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
         Action::WebhookSet
     };
     let name = webhook_name(value).unwrap_or_else(|| number.to_owned());
-    (entry == document::WEBHOOK).then_some((action, name))
+    (entry == document::WEBHOOK_PREFIX).then_some((action, name))
 }
 
 /// Extracts the name from the stored value of a webhook.
@@ -318,7 +327,10 @@ pub(super) fn webhook_name(value: &str) -> Option<String> {
 /// Formats the number and the thresholds of a stored limit.
 pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
     let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
-    Some(format!("{} ({limit})", name.strip_prefix(document::LIMIT)?))
+    Some(format!(
+        "{} ({limit})",
+        name.strip_prefix(document::CLIENT_LIMIT_PREFIX)?
+    ))
 }
 
 /// Describes an operator's change to instances, such as taking them offline.
@@ -330,7 +342,7 @@ fn describe_patch(patch: &OverridePatch) -> String {
         over_ms: _,
         metadata,
     } = patch;
-    let until = until_ms.map(|until_ms| format!(" until {} UTC", date_time(until_ms)));
+    let until = until_ms.map(|until_ms| format!(" until {} UTC", format_date_time(until_ms)));
     let enabled = enabled.map(|enabled| match enabled {
         true => "put back".to_owned(),
         false => format!("taken out{}", until.unwrap_or_default()),
@@ -341,7 +353,7 @@ fn describe_patch(patch: &OverridePatch) -> String {
     changes.join(", ")
 }
 
-fn describe_resource(put: &Put) -> (Action, String) {
+fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
     use crate::ai::resource::Kind::{Prompt, Skill};
     let action = match (put.key.kind, &put.resource) {
         (Prompt, Some(_)) => Action::PromptChange,
@@ -385,24 +397,26 @@ fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
     Some((action, String::new()))
 }
 
-fn describe_edit(edit: &Edit, level: u32) -> Option<(Action, String)> {
+fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, String)> {
     let joined = |parts: &[&str]| parts.join(" ");
     Some(match edit {
-        Edit::Begin { user, .. } => (Action::UserCreate, joined(&[user, "(the first administrator)"])),
-        Edit::CreateUser { user, .. } => (Action::UserCreate, user.to_string()),
-        Edit::SetPassword {
+        DirectoryEdit::Begin { user, .. } => {
+            (Action::UserCreate, joined(&[user, "(the first administrator)"]))
+        }
+        DirectoryEdit::CreateUser { user, .. } => (Action::UserCreate, user.to_string()),
+        DirectoryEdit::SetPassword {
             user,
             keep_tokens: true,
             ..
-        } if Feature::SecretRotation.is_enabled_at(level) => {
+        } if Feature::SecretRotation.is_enabled_at_level(level) => {
             (Action::UserPassword, joined(&[user, "(logins stay valid)"]))
         }
-        Edit::SetPassword { user, .. } => (Action::UserPassword, user.to_string()),
-        Edit::DeleteUser(user) => (Action::UserDelete, user.to_string()),
-        Edit::Bind { role, user } => (Action::RoleBind, joined(&[role, user])),
-        Edit::Unbind { role, user } => (Action::RoleUnbind, joined(&[role, user])),
-        Edit::DeleteRole(role) => (Action::RoleDelete, role.to_string()),
-        Edit::Grant {
+        DirectoryEdit::SetPassword { user, .. } => (Action::UserPassword, user.to_string()),
+        DirectoryEdit::DeleteUser(user) => (Action::UserDelete, user.to_string()),
+        DirectoryEdit::Bind { role, user } => (Action::RoleBind, joined(&[role, user])),
+        DirectoryEdit::Unbind { role, user } => (Action::RoleUnbind, joined(&[role, user])),
+        DirectoryEdit::DeleteRole(role) => (Action::RoleDelete, role.to_string()),
+        DirectoryEdit::Grant {
             role,
             resource,
             actions,
@@ -411,7 +425,7 @@ fn describe_edit(edit: &Edit, level: u32) -> Option<(Action, String)> {
             Action::PermissionGrant,
             joined(&[role, resource, actions.as_str()]),
         ),
-        Edit::Revoke {
+        DirectoryEdit::Revoke {
             role,
             resource,
             actions,
@@ -419,22 +433,22 @@ fn describe_edit(edit: &Edit, level: u32) -> Option<(Action, String)> {
             Action::PermissionRevoke,
             joined(&[role, resource, actions.as_str()]),
         ),
-        Edit::RequireLogins(required) => (Action::LoginsRequire, required.to_string()),
-        Edit::CreateToken { name, token } => (Action::TokenCreate, joined(&[name, &token.role])),
-        Edit::RevokeToken(name) => (Action::TokenRevoke, name.to_string()),
-        Edit::CompanyLogin(login) => {
+        DirectoryEdit::RequireLogins(required) => (Action::LoginsRequire, required.to_string()),
+        DirectoryEdit::CreateToken { name, token } => (Action::TokenCreate, joined(&[name, &token.role])),
+        DirectoryEdit::RevokeToken(name) => (Action::TokenRevoke, name.to_string()),
+        DirectoryEdit::CompanyLogin(login) => {
             let roles: Vec<&str> = login.company.roles.iter().map(AsRef::as_ref).collect();
             (
                 Action::UserLogin,
                 format!("{} ({})", login.user, roles.join(", ")),
             )
         }
-        Edit::Link { user, account } => (Action::UserLink, format!("{user} ({})", account.source)),
-        Edit::LockUser { user, locked: true } => (Action::UserLock, user.to_string()),
-        Edit::LockUser { user, locked: false } => (Action::UserUnlock, user.to_string()),
-        Edit::KeepSecret(_)
-        | Edit::ChangeSecrets(_)
-        | Edit::ForgetSecrets(_)
-        | Edit::CompanyAnswer { .. } => return None,
+        DirectoryEdit::Link { user, account } => (Action::UserLink, format!("{user} ({})", account.source)),
+        DirectoryEdit::LockUser { user, locked: true } => (Action::UserLock, user.to_string()),
+        DirectoryEdit::LockUser { user, locked: false } => (Action::UserUnlock, user.to_string()),
+        DirectoryEdit::KeepSecret(_)
+        | DirectoryEdit::ChangeSecrets(_)
+        | DirectoryEdit::ForgetSecrets(_)
+        | DirectoryEdit::CompanyAnswer { .. } => return None,
     })
 }

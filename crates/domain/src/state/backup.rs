@@ -18,7 +18,7 @@ use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
 use super::rows::{self, RowError, access, audit, follow, naming, proposal};
 use crate::access::DirectoryChange;
-use crate::config::{EntryWithAuthor, Gray, History};
+use crate::config::{ConfigHistoryRow, EntryWithAuthor, Gray};
 use crate::kinds::{BackupInclusion, SecretPart, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
@@ -50,7 +50,7 @@ pub enum BackupRow {
     /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
         /// The change; without its content if `content_follows`.
-        row: Box<History>,
+        row: Box<ConfigHistoryRow>,
         /// The content is that of the next change to the stable version, or that of the current config if there is
         /// none.
         content_follows: bool,
@@ -70,9 +70,10 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn restored_ms(&self) -> Result<u64, ReadError> {
+    pub fn restore_time_ms(&self) -> Result<u64, ReadError> {
         Ok(rows::read_restored_ms(
-            self.view_of_tables()?.get(rows::LEVEL, rows::SINGLETON_KEY)?,
+            self.view_of_tables()?
+                .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?,
         )?)
     }
 
@@ -96,13 +97,13 @@ impl Reader {
             None => return Err(io::Error::other("this node has no data yet")),
         };
         let level = view
-            .get(rows::LEVEL, rows::SINGLETON_KEY)
+            .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)
             .map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
         let level = level.map_err(io::Error::other)?;
         storage::backup::write(
             out,
-            &manifest(view.applied(), level),
+            &manifest(view.applied_position(), level),
             &view,
             &configuration,
             |table, key, value| row_for_backup(scope, level, table, key, value).map_err(io::Error::other),
@@ -118,13 +119,15 @@ fn row_for_backup(
     key: &[u8],
     row: Bytes,
 ) -> Result<Option<Bytes>, RowError> {
-    let kind = kind_of(table, key)?;
+    let kind = row_kind(table, key)?;
     let is_included = match kind.backup_inclusion() {
         BackupInclusion::All => true,
         BackupInclusion::WithUsers => scope.users,
         BackupInclusion::None => false,
     };
-    if !is_included || (kind == StoredKind::SigningSecret && !Feature::SecretRotation.is_enabled_at(level)) {
+    if !is_included
+        || (kind == StoredKind::SigningSecret && !Feature::SecretRotation.is_enabled_at_level(level))
+    {
         return Ok(None);
     }
     match scope.has_secrets() {
@@ -134,8 +137,8 @@ fn row_for_backup(
 }
 
 /// Returns the kind of a row. An unknown kind is an error, because the row may contain a secret.
-fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
-    StoredKind::of_row(table, key).ok_or_else(|| RowError {
+fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
+    StoredKind::from_row(table, key).ok_or_else(|| RowError {
         table: "(unknown)",
         why: format!("table number {}", table.0),
     })
@@ -145,8 +148,8 @@ fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
     Ok(match (kind.secret_part(), table) {
         (SecretPart::None, _) => Some(row),
-        (SecretPart::Part(_), access::USERS) => Some(access::without_password(row)?),
-        (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::without_password(row)?),
+        (SecretPart::Part(_), access::USERS) => Some(access::strip_password(row)?),
+        (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
         (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
         (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
         // The other tables of these kinds contain no secrets.
@@ -154,7 +157,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
             SecretPart::Part(_),
             proposal::CREDENTIAL_INDEXES
             | follow::SYNC_RECORDS
-            | follow::COPIES
+            | follow::SYNCED_INSTANCES
             | rows::HISTORY_HEADS
             | rows::HISTORY_DAYS
             | audit::HEAD,
@@ -169,26 +172,26 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
 /// # Errors
 /// This version cannot decode the row.
 pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
-    Ok(without_secret(kind_of(*table, key)?, *table, row.clone())?.as_ref() != Some(row))
+    Ok(without_secret(row_kind(*table, key)?, *table, row.clone())?.as_ref() != Some(row))
 }
 
 /// The row to store in a new cluster whose log begins at `point` with the given membership. `now_ms` is the time of
 /// the restore.
 pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
-        (rows::LEVEL, _, row) => match rows::read_level(row.clone()) {
-            Ok(level) => rows::level(level, now_ms),
+        (rows::FEATURE_LEVEL, _, row) => match rows::read_level(row.clone()) {
+            Ok(level) => rows::encode_feature_level(level, now_ms),
             // The node fails to start with this row and reports the reason.
             Err(_) => row.clone(),
         },
-        (rows::MEMBERSHIP, ..) => rows::membership(point.id.index, configuration),
-        (follow::SYNC_TASK, _, row) => follow::paused_after_restore(row),
+        (rows::MEMBERSHIP, ..) => rows::encode_membership(point.id.index, configuration),
+        (follow::SYNC_TASK, _, row) => follow::pause_task_for_restore(row),
         (naming::SWITCHES, key, row)
-            if StoredKind::of_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
+            if StoredKind::from_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
         {
-            naming::disabled_after_restore(key, row)
+            naming::disable_webhook_for_restore(key, row)
         }
-        (proposal::PROPOSALS, _, row) => proposal::unscheduled_after_restore(row),
+        (proposal::PROPOSALS, _, row) => proposal::cancel_schedule_for_restore(row),
         (_, _, value) => value.clone(),
     }
 }
@@ -200,10 +203,10 @@ pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration)
 pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError> {
     Ok(match table {
         rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
-        rows::GRAYS => BackupRow::Variant(Box::new(rows::read_gray(&key, value)?)),
+        rows::GRAY_VERSIONS => BackupRow::Variant(Box::new(rows::read_gray_version(&key, value)?)),
         rows::HISTORY => {
             let rows::StoredHistory { row, content_follows } =
-                rows::read_history(&rows::config_of_history(&key)?, value)?;
+                rows::read_history(&rows::read_history_config_key(&key)?, value)?;
             BackupRow::History {
                 row: Box::new(row),
                 content_follows,

@@ -27,11 +27,11 @@ pub(super) use resource::{
     from_wire as put_from_wire, resource_from_wire, resource_to_wire, to_wire as put_to_wire,
 };
 
-use crate::access::Edit;
-use crate::ai::resource::Put;
+use crate::access::DirectoryEdit;
+use crate::ai::resource::AiResourceWrite;
 use crate::config::batch::{Step, StepChange};
 use crate::config::{
-    Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, VersionSelector,
+    Authorship, ConfigId, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector,
 };
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
@@ -50,7 +50,7 @@ pub const REMOVE_BATCH_MAX: usize = 4_096;
 /// applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
 /// Maximum number of lock leases, waits and offers that one command can expire.
-pub const LOCK_ENDS_MAX: usize = 1_024;
+pub const LOCK_EXPIRIES_MAX: usize = 1_024;
 /// Maximum number of imported history entries in one publish.
 pub const IMPORTED_HISTORY_MAX: usize = 1_000;
 /// Maximum number of changes in a batch of configs.
@@ -81,7 +81,7 @@ pub enum Command {
     /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
     ConfigBatch(Vec<Step>),
     /// Changes a prompt or a skill. Needs feature level 3.
-    Resource(Box<Put>),
+    Resource(Box<AiResourceWrite>),
     /// Changes a proposal or the approval rules. Requires feature level 3.
     Proposal(Box<ProposalEdit>),
     /// Creates a namespace.
@@ -104,9 +104,9 @@ pub enum Command {
     /// Changes services or persistent instances.
     Naming(NamingCommand),
     /// Changes users, roles or permissions. Needs feature level 2.
-    Access(Box<Edit>),
+    Access(Box<DirectoryEdit>),
     /// Acquires, renews, releases or expires locks. Needs feature level 2.
-    Lock(Box<crate::lock::Edit>),
+    Lock(Box<crate::lock::LockEdit>),
     /// Changes the sync task or its records. Requires feature level 3.
     Follow(Box<crate::follow::SyncEdit>),
     /// Removes audit rows by age. Needs feature level 2.
@@ -225,7 +225,10 @@ impl Command {
                 counter: operation.counter,
             }),
             low_watermark,
-            level: access_revision.map_or_else(|| self.level(author), |_| Feature::AccessRevisions.level()),
+            level: access_revision.map_or_else(
+                || self.required_feature_level(author),
+                |_| Feature::AccessRevisions.level(),
+            ),
             access_revision,
             author: author.map(|author| wire::Author {
                 now_ms: author.now_ms,
@@ -245,7 +248,7 @@ impl Command {
     }
 
     /// The lowest feature level at which this command can be applied.
-    fn level(&self, author: Option<&Author>) -> u32 {
+    fn required_feature_level(&self, author: Option<&Author>) -> u32 {
         match (author, self) {
             (
                 _,
@@ -253,10 +256,12 @@ impl Command {
                     retained: Some(_), ..
                 },
             ) => Feature::OrderedRetention.level(),
-            (_, Command::Follow(edit)) if edit.requires_level_5() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.requires_level_4() => Feature::ProposalChecks.level(),
-            (_, Command::Follow(edit)) if edit.requires_level_4() => Feature::SyncOptions.level(),
-            (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => {
+            (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
+            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => {
+                Feature::ProposalChecks.level()
+            }
+            (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
+            (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::CompanyAnswer { .. }) => {
                 Feature::AccountStatus.level()
             }
             (
@@ -279,7 +284,9 @@ impl Command {
             (Some(author), _) if author.standing != AuthorType::Program || !author.emergency.is_empty() => {
                 Feature::AuditReasons.level()
             }
-            (_, Command::Access(edit)) if access::requires_level_3(edit) => Feature::ExternalAccounts.level(),
+            (_, Command::Access(edit)) if access::requires_feature_level_3(edit) => {
+                Feature::ExternalAccounts.level()
+            }
             (_, Command::ConfigPut(publish))
                 if publish.has_empty_attribute()
                     || has_label_terms(publish)
@@ -301,8 +308,8 @@ impl Command {
 
     /// Returns whether the audit log records the author of this command: changes to namespaces, service settings,
     /// switches, users and permissions. Config commands carry their author in [`Authorship`] instead.
-    pub fn is_administration(&self) -> bool {
-        super::audit::describe(self, Feature::AuditReasons.level()).is_some()
+    pub fn is_administrative_change(&self) -> bool {
+        super::audit::describe_command(self, Feature::AuditReasons.level()).is_some()
     }
 
     /// Returns the namespaces whose configs or persistent instances this command changes, and any namespace that it
@@ -348,7 +355,7 @@ impl Command {
             | Command::Follow(_)
             | Command::Resource(_) => Vec::new(),
             Command::Proposal(edit) => edit
-                .proposed()
+                .proposed_changes()
                 .iter()
                 .map(crate::proposal::ProposedChange::namespace)
                 .collect(),
@@ -390,7 +397,9 @@ impl Command {
         use StoredKind as K;
         let removes = StoredKind::is_removable_on_full_disk;
         match self {
-            Command::Lock(edit) => !matches!(**edit, crate::lock::Edit::Acquire { .. }) && removes(K::Lock),
+            Command::Lock(edit) => {
+                !matches!(**edit, crate::lock::LockEdit::Acquire { .. }) && removes(K::Lock)
+            }
             Command::Follow(edit) => {
                 matches!(**edit, FollowEdit::Turn(_) | FollowEdit::End) && removes(K::Follow)
             }
@@ -401,12 +410,13 @@ impl Command {
                 (put.resource.is_none() || drops_versions) && removes(put.key.kind.into())
             }
             Command::ConfigBatch(steps) => steps.iter().all(|step| {
-                matches!(step.change, StepChange::Remove(_)) && removes(K::of_group(step.key().group()))
+                matches!(step.change, StepChange::Remove(_))
+                    && removes(K::from_config_group(step.key().group()))
             }),
             Command::Proposal(edit) => edit.frees_space() && removes(K::Proposal),
             Command::OpenSession => true,
             Command::ConfigRemove(Removal { variant: Some(_), .. }) => removes(K::Variant),
-            Command::ConfigRemove(removal) => removes(K::of_group(removal.key.group())),
+            Command::ConfigRemove(removal) => removes(K::from_config_group(removal.key.group())),
             Command::ConfigRemoveBatch { .. } => removes(K::Config),
             Command::NamespaceDelete(_) => removes(K::Namespace),
             Command::TrimHistory { .. } => removes(K::History),
@@ -415,7 +425,7 @@ impl Command {
             Command::Naming(NamingCommand::ServiceRemove(_)) => removes(K::Service),
             Command::Naming(NamingCommand::Sweep { .. }) => removes(K::Service) && removes(K::Override),
             Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
-                value.is_empty() && removes(K::of_switch(name))
+                value.is_empty() && removes(K::from_switch_name(name))
             }
             Command::Access(edit) => access::removed_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
@@ -496,7 +506,7 @@ impl Command {
         if let Command::ConfigPut(publish) = &mut self
             && let VersionSelector::Gray { rule, .. } = &mut publish.variant
             && rule.kind == RuleKind::LabelTerms
-            && !Feature::LabelTerms.is_enabled_at(level)
+            && !Feature::LabelTerms.is_enabled_at_level(level)
         {
             rule.kind = RuleKind::Other(rule.kind.as_str().into());
         }
@@ -610,8 +620,8 @@ fn has_label_terms(publish: &Publish) -> bool {
 
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
     let cas_md5 = match publish.expectation {
-        Expectation::None => None,
-        Expectation::Md5(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
+        PublishPrecondition::None => None,
+        PublishPrecondition::Md5(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
     };
     wire::ConfigPut {
         key: Some(key_to_wire(&publish.key)),
@@ -629,15 +639,15 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         encrypted_data_key: publish.encrypted_data_key.clone(),
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
-        variant: variant_to_wire(&publish.variant),
+        variant: version_selector_to_wire(&publish.variant),
         earlier: publish.earlier.iter().map(imported_history::to_wire).collect(),
     }
 }
 
 fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
     let expectation = match put.cas_md5 {
-        None => Expectation::None,
-        Some(md5) => Expectation::Md5(md5_from_wire(&md5)?),
+        None => PublishPrecondition::None,
+        Some(md5) => PublishPrecondition::Md5(md5_from_wire(&md5)?),
     };
     if std::str::from_utf8(&put.content).is_err() {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
@@ -660,7 +670,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         schema: put.schema,
         encrypted_data_key: put.encrypted_data_key,
         expectation,
-        variant: variant_from_wire(put.variant)?,
+        variant: version_selector_from_wire(put.variant)?,
         earlier: put
             .earlier
             .into_iter()
@@ -735,7 +745,7 @@ fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, Comm
     })
 }
 
-pub(super) fn variant_to_wire(variant: &VersionSelector) -> Option<wire::Variant> {
+pub(super) fn version_selector_to_wire(variant: &VersionSelector) -> Option<wire::Variant> {
     match variant {
         VersionSelector::Formal => None,
         VersionSelector::Gray { name, rule } => Some(wire::Variant {
@@ -745,7 +755,9 @@ pub(super) fn variant_to_wire(variant: &VersionSelector) -> Option<wire::Variant
     }
 }
 
-pub(super) fn variant_from_wire(variant: Option<wire::Variant>) -> Result<VersionSelector, CommandError> {
+pub(super) fn version_selector_from_wire(
+    variant: Option<wire::Variant>,
+) -> Result<VersionSelector, CommandError> {
     let Some(variant) = variant else {
         return Ok(VersionSelector::Formal);
     };

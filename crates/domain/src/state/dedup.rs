@@ -37,7 +37,7 @@ pub(super) const OUTCOME_BLOCK_SIZE: u64 = 64;
 /// The result of checking the operation ID of a command for duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DedupResult {
-    /// Not seen before: apply the command and [`Sessions::record`] its outcome.
+    /// Not seen before: apply the command and [`Sessions::record_outcome`] its outcome.
     Fresh,
     /// Already applied with this outcome; must not be applied again.
     Repeated(Outcome),
@@ -122,7 +122,7 @@ impl Sessions {
             }
         });
         if is_member && is_newer {
-            self.forget_outcomes(node);
+            self.discard_outcomes(node);
             let outcomes = BTreeMap::new();
             self.nodes.insert(
                 node,
@@ -151,7 +151,7 @@ impl Sessions {
             .map(|(node, _)| *node)
             .collect();
         for node in strangers {
-            self.forget_outcomes(node);
+            self.discard_outcomes(node);
             if let Some(session) = self.nodes.get_mut(&node) {
                 session.closed = true;
             }
@@ -160,7 +160,7 @@ impl Sessions {
     }
 
     /// Decides what to do with an operation and applies the low watermark it carries.
-    pub(super) fn check(&mut self, operation: OperationId, low_watermark: u64) -> DedupResult {
+    pub(super) fn check_duplicate(&mut self, operation: OperationId, low_watermark: u64) -> DedupResult {
         let Some(session) = self.nodes.get_mut(&operation.node) else {
             return DedupResult::Unknown;
         };
@@ -181,19 +181,19 @@ impl Sessions {
             return DedupResult::Unknown;
         }
         match session.outcomes.get(&counter) {
-            Some(outcome) if !seeded::has(Bug::DoubleApply) => DedupResult::Repeated(*outcome),
+            Some(outcome) if !seeded::is_enabled(Bug::DoubleApply) => DedupResult::Repeated(*outcome),
             Some(_) | None => DedupResult::Fresh,
         }
     }
 
-    /// Stores the outcome of an operation for which [`Sessions::check`] returned [`DedupResult::Fresh`].
-    pub(super) fn record(&mut self, operation: OperationId, outcome: Outcome) {
+    /// Stores the outcome of an operation for which [`Sessions::check_duplicate`] returned [`DedupResult::Fresh`].
+    pub(super) fn record_outcome(&mut self, operation: OperationId, outcome: Outcome) {
         let Some(session) = self.nodes.get_mut(&operation.node) else {
             return;
         };
         let before = session.outcomes.insert(operation.counter, outcome);
         assert!(
-            before.is_none() || seeded::has(Bug::DoubleApply),
+            before.is_none() || seeded::is_enabled(Bug::DoubleApply),
             "operation {operation:?} was applied twice"
         );
         self.changes
@@ -222,7 +222,7 @@ impl Sessions {
         self.changes.sessions.insert(node);
     }
 
-    fn forget_outcomes(&mut self, node: NodeId) {
+    fn discard_outcomes(&mut self, node: NodeId) {
         let Some(session) = self.nodes.get_mut(&node) else {
             return;
         };
@@ -234,7 +234,7 @@ impl Sessions {
 
 impl Session {
     /// The outcomes of one block.
-    pub(super) fn block(&self, block: u64) -> impl Iterator<Item = (u64, Outcome)> {
+    pub(super) fn block_outcomes(&self, block: u64) -> impl Iterator<Item = (u64, Outcome)> {
         let first = block * OUTCOME_BLOCK_SIZE;
         self.outcomes
             .range(first..=first + (OUTCOME_BLOCK_SIZE - 1))

@@ -51,53 +51,56 @@ impl SubAssign for Digest {
 impl Digest {
     /// Hash of a row in its stored form.
     pub(super) fn of_row(table: Table, key: &[u8], row: &[u8]) -> Digest {
-        FieldEncoder::of(table).bytes(key).bytes(row).hash()
+        FieldEncoder::for_table(table)
+            .append_bytes(key)
+            .append_bytes(row)
+            .hash()
     }
 
     pub(super) fn of_config(entry: &Entry) -> Digest {
-        let mut fields = FieldEncoder::of(rows::CONFIGS)
-            .bytes(entry.key.as_bytes())
-            .number(entry.id.0)
-            .bytes(entry.md5.as_bytes())
-            .text(entry.attributes.kind.as_str())
-            .number(entry.created_ms as u64)
-            .number(entry.modified_ms as u64)
-            .text(&entry.attributes.encrypted_data_key)
-            .text(&entry.attributes.app_name);
+        let mut fields = FieldEncoder::for_table(rows::CONFIGS)
+            .append_bytes(entry.key.as_bytes())
+            .append_u64(entry.id.0)
+            .append_bytes(entry.md5.as_bytes())
+            .append_str(entry.attributes.kind.as_str())
+            .append_u64(entry.created_ms as u64)
+            .append_u64(entry.modified_ms as u64)
+            .append_str(&entry.attributes.encrypted_data_key)
+            .append_str(&entry.attributes.app_name);
         for tag in &entry.attributes.tags {
-            fields = fields.text(tag);
+            fields = fields.append_str(tag);
         }
         fields.hash()
     }
 
-    pub(super) fn of_gray(gray: &Gray) -> Digest {
-        FieldEncoder::of(rows::GRAYS)
-            .bytes(gray.key.as_bytes())
-            .text(&gray.name)
-            .number(gray.id.0)
-            .bytes(gray.md5.as_bytes())
-            .text(gray.attributes.kind.as_str())
-            .number(gray.created_ms as u64)
-            .number(gray.modified_ms as u64)
-            .text(&gray.attributes.encrypted_data_key)
-            .text(&gray.attributes.app_name)
-            .text(&gray.user)
-            .text(&gray.ip)
-            .text(gray.rule.kind.as_str())
-            .text(&gray.rule.version)
-            .text(&gray.rule.expression)
-            .number(gray.rule.priority as u64)
+    pub(super) fn of_gray_version(gray: &Gray) -> Digest {
+        FieldEncoder::for_table(rows::GRAY_VERSIONS)
+            .append_bytes(gray.key.as_bytes())
+            .append_str(&gray.name)
+            .append_u64(gray.id.0)
+            .append_bytes(gray.md5.as_bytes())
+            .append_str(gray.attributes.kind.as_str())
+            .append_u64(gray.created_ms as u64)
+            .append_u64(gray.modified_ms as u64)
+            .append_str(&gray.attributes.encrypted_data_key)
+            .append_str(&gray.attributes.app_name)
+            .append_str(&gray.user)
+            .append_str(&gray.ip)
+            .append_str(gray.rule.kind.as_str())
+            .append_str(&gray.rule.version)
+            .append_str(&gray.rule.expression)
+            .append_u64(gray.rule.priority as u64)
             .hash()
     }
 
     pub(super) fn of_namespace(id: &NamespaceId, namespace: &Namespace) -> Digest {
-        FieldEncoder::of(rows::NAMESPACES)
-            .text(id.as_str())
-            .text(&namespace.name)
-            .text(&namespace.description)
-            .number(namespace.created_index)
-            .number(namespace.created_ms as u64)
-            .number(namespace.modified_ms as u64)
+        FieldEncoder::for_table(rows::NAMESPACES)
+            .append_str(id.as_str())
+            .append_str(&namespace.name)
+            .append_str(&namespace.description)
+            .append_u64(namespace.created_index)
+            .append_u64(namespace.created_ms as u64)
+            .append_u64(namespace.modified_ms as u64)
             .hash()
     }
 
@@ -106,13 +109,15 @@ impl Digest {
             Digest::of_row(
                 rows::MEMBERSHIP,
                 rows::SINGLETON_KEY,
-                &rows::membership(*index, configuration),
+                &rows::encode_membership(*index, configuration),
             )
         })
     }
 
     pub(super) fn of_level(level: u32) -> Digest {
-        FieldEncoder::of(rows::LEVEL).number(level.into()).hash()
+        FieldEncoder::for_table(rows::FEATURE_LEVEL)
+            .append_u64(level.into())
+            .hash()
     }
 }
 
@@ -120,23 +125,23 @@ impl Digest {
 struct FieldEncoder(Vec<u8>);
 
 impl FieldEncoder {
-    fn of(table: Table) -> FieldEncoder {
+    fn for_table(table: Table) -> FieldEncoder {
         let mut fields = Vec::with_capacity(INITIAL_CAPACITY);
         fields.push(table.0);
         FieldEncoder(fields)
     }
 
-    fn bytes(mut self, bytes: &[u8]) -> FieldEncoder {
+    fn append_bytes(mut self, bytes: &[u8]) -> FieldEncoder {
         self.0.extend_from_slice(&(bytes.len() as u64).to_le_bytes());
         self.0.extend_from_slice(bytes);
         self
     }
 
-    fn text(self, text: &str) -> FieldEncoder {
-        self.bytes(text.as_bytes())
+    fn append_str(self, text: &str) -> FieldEncoder {
+        self.append_bytes(text.as_bytes())
     }
 
-    fn number(mut self, number: u64) -> FieldEncoder {
+    fn append_u64(mut self, number: u64) -> FieldEncoder {
         self.0.extend_from_slice(&number.to_le_bytes());
         self
     }

@@ -8,7 +8,7 @@ use raft::{Checksum, Index, LogBase};
 use super::digest::Digest;
 
 /// Number of recent entries for which every digest is kept (128 KiB).
-const RECENT_MAX: usize = 4_096;
+const RECENT_DIGESTS_MAX: usize = 4_096;
 
 /// For older entries, one digest is kept per interval of this many entries.
 pub const CHECKPOINT_INTERVAL: u64 = 64;
@@ -62,7 +62,7 @@ impl DigestHistory {
             .back()
             .is_none_or(|last| last.index.next() == point.index);
         assert!(follows, "point {} after {:?}", point.index, self.recent.back());
-        push_bounded(&mut self.recent, point, RECENT_MAX);
+        push_bounded(&mut self.recent, point, RECENT_DIGESTS_MAX);
         if point.index.0.is_multiple_of(CHECKPOINT_INTERVAL) {
             push_bounded(&mut self.marks, point, CHECKPOINTS_MAX);
         }
@@ -72,7 +72,7 @@ impl DigestHistory {
         self.recent.back().copied()
     }
 
-    pub(super) fn at(&self, index: Index) -> Option<DigestPoint> {
+    pub(super) fn point_at_index(&self, index: Index) -> Option<DigestPoint> {
         find_point(&self.recent, index, 1).or_else(|| find_point(&self.marks, index, CHECKPOINT_INTERVAL))
     }
 }
@@ -107,14 +107,14 @@ mod tests {
     fn keeps_all_recent_points_and_older_checkpoints() {
         let mut trail = DigestHistory::default();
         trail.restart(point(0));
-        assert_eq!((trail.newest(), trail.at(Index(0))), (None, None));
+        assert_eq!((trail.newest(), trail.point_at_index(Index(0))), (None, None));
         trail.restart(point(100));
         let last = 100_000;
         (101..=last).for_each(|index| trail.push(point(index)));
         let known: Vec<u64> = (0..=last + 1)
-            .filter(|index| trail.at(Index(*index)).is_some())
+            .filter(|index| trail.point_at_index(Index(*index)).is_some())
             .collect();
-        let first_recent = last + 1 - RECENT_MAX as u64;
+        let first_recent = last + 1 - RECENT_DIGESTS_MAX as u64;
         let first_mark = last / CHECKPOINT_INTERVAL * CHECKPOINT_INTERVAL
             - (CHECKPOINTS_MAX as u64 - 1) * CHECKPOINT_INTERVAL;
         let expected =
@@ -123,9 +123,12 @@ mod tests {
         assert!(
             known
                 .iter()
-                .all(|index| trail.at(Index(*index)) == Some(point(*index)))
+                .all(|index| trail.point_at_index(Index(*index)) == Some(point(*index)))
         );
         trail.restart(point(7));
-        assert_eq!((trail.newest(), trail.at(Index(last))), (Some(point(7)), None));
+        assert_eq!(
+            (trail.newest(), trail.point_at_index(Index(last))),
+            (Some(point(7)), None)
+        );
     }
 }

@@ -8,7 +8,7 @@ use crate::ai::resource::{Key, Resource};
 use crate::config::Versions;
 use crate::lock;
 use crate::model::{ConfigKey, NamespaceId};
-use crate::naming::Replicated;
+use crate::naming::ReplicatedNamingValue;
 
 /// A change of the replicated state. Events are delivered in log order, after the change has become visible to readers.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +34,7 @@ pub enum Event {
     /// A replicated item that the service registry caches has changed.
     NamingChanged {
         /// The changed item with its new value.
-        change: Replicated,
+        change: ReplicatedNamingValue,
         /// Log index of the change.
         index: Index,
     },

@@ -65,7 +65,7 @@ features! {
 
 impl Feature {
     /// Returns whether a cluster at this feature level has the feature.
-    pub const fn is_enabled_at(self, level: u32) -> bool {
+    pub const fn is_enabled_at_level(self, level: u32) -> bool {
         level >= self.level()
     }
 

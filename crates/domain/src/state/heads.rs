@@ -18,14 +18,14 @@ use crate::model::ConfigKey;
 
 /// Marks a history without rows. No other head has this value: for a history with rows, the upper half holds the next
 /// row number, which is above 0.
-const EMPTY: u64 = 1;
+const EMPTY_HISTORY_HEAD: u64 = 1;
 
 /// Packs a head into eight bytes: the next row number (32 bits), the number of rows (16) and the day of the newest row
 /// (16). Returns 0 if the head does not fit, and it must be looked up in the tables: after 4 billion writes, with more
 /// than 65,535 rows, or after the year 2149.
 pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
     if head.is_empty() {
-        return HistoryPosition(EMPTY);
+        return HistoryPosition(EMPTY_HISTORY_HEAD);
     }
     let parts = (
         u32::try_from(head.next),
@@ -42,8 +42,8 @@ pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
 
 /// The inverse of [`pack`]; `None` for 0.
 pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHead> {
-    if mark <= EMPTY {
-        return (mark == EMPTY).then(HistoryHead::default);
+    if mark <= EMPTY_HISTORY_HEAD {
+        return (mark == EMPTY_HISTORY_HEAD).then(HistoryHead::default);
     }
     let next = mark >> 32;
     Some(HistoryHead {
@@ -129,8 +129,8 @@ pub(super) fn load(
         let (name, row) = row?;
         Ok((name, rows::read_history_head(row)?))
     });
-    match attach(configs, stored) {
-        Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach(
+    match attach_heads(configs, stored) {
+        Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach_heads(
             configs,
             rebuild_heads::<OpenError>(tables, &[])?.into_iter().map(Ok),
         ),
@@ -139,7 +139,11 @@ pub(super) fn load(
 }
 
 /// Looks up one head in the tables.
-pub(super) fn look_up(tables: &Tables, key: &ConfigKey, is_lone: bool) -> Result<HistoryHead, ApplyError> {
+pub(super) fn look_up_head(
+    tables: &Tables,
+    key: &ConfigKey,
+    is_lone: bool,
+) -> Result<HistoryHead, ApplyError> {
     let head = match tables.get(rows::HISTORY_HEADS, key.as_bytes()) {
         Err(error) if is_lone && is_corruption(tables, &error) => {
             rebuild_heads::<ApplyError>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
@@ -162,8 +166,8 @@ where
     let mut heads = BTreeMap::new();
     for row in tables.scan(rows::HISTORY, prefix) {
         let (key, row) = row?;
-        let name = Bytes::copy_from_slice(rows::config_of_history(&key)?.as_bytes());
-        let sequence = rows::sequence_of_history(&key)?;
+        let name = Bytes::copy_from_slice(rows::read_history_config_key(&key)?.as_bytes());
+        let sequence = rows::read_history_sequence(&key)?;
         let head = heads.entry(name).or_insert(HistoryHead {
             oldest: sequence,
             ..HistoryHead::default()
@@ -174,7 +178,7 @@ where
 }
 
 /// Merges configs with their heads in one pass; both are in the same order.
-fn attach(
+fn attach_heads(
     configs: &mut [Arc<Entry>],
     heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
 ) -> Result<OrphanedHistories, OpenError> {

@@ -56,7 +56,7 @@ pub enum Outcome {
     /// The sync task or its records were changed.
     FollowDone,
     /// The change to the sync task or its records was rejected.
-    FollowRefused(follow::FollowRejection),
+    FollowRefused(follow::SyncEditRejection),
     /// A prompt or a skill was changed.
     ResourceDone,
     /// The change to a prompt or a skill was rejected because of a concurrent modification.
@@ -98,7 +98,7 @@ pub enum InvalidCommand {
 
 impl Outcome {
     /// Whether the requested change to configs, a prompt or a skill was applied.
-    pub fn is_released(self) -> bool {
+    pub fn is_change_applied(self) -> bool {
         matches!(
             self,
             Outcome::ConfigInserted(_)
@@ -135,7 +135,7 @@ impl Outcome {
             Outcome::Lock(LockOutcome::Done) => (20, 0, 0),
             Outcome::Lock(LockOutcome::Refused(refusal)) => (21, position(&LOCK_REJECTIONS, &refusal), 0),
             Outcome::FollowDone => (30, 0, 0),
-            Outcome::FollowRefused(refusal) => (31, position(&FOLLOW_REJECTIONS, &refusal), 0),
+            Outcome::FollowRefused(refusal) => (31, position(&SYNC_REJECTIONS, &refusal), 0),
             Outcome::ResourceDone => (34, 0, 0),
             Outcome::ResourceRefused => (35, 0, 0),
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
@@ -161,20 +161,20 @@ impl Outcome {
             3 => Outcome::ConfigUpdated(ConfigId(first)),
             4 => Outcome::ConfigsRemoved(number()?),
             5 => Outcome::CasMismatch,
-            6 => Outcome::GrayRefused(*item_at(&GRAY_ERRORS, first)?),
+            6 => Outcome::GrayRefused(*item_at_position(&GRAY_ERRORS, first)?),
             7 => Outcome::NamespaceDone,
-            8 => Outcome::NamespaceRefused(*item_at(&NAMESPACE_REJECTIONS, first)?),
+            8 => Outcome::NamespaceRefused(*item_at_position(&NAMESPACE_REJECTIONS, first)?),
             9 => Outcome::HistoryTrimmed {
                 rows: number()?,
                 more: second != 0,
             },
             10 => Outcome::FeatureLevel(number()?),
-            11 => Outcome::Refused(*item_at(&INVALID_COMMANDS, first)?),
+            11 => Outcome::Refused(*item_at_position(&INVALID_COMMANDS, first)?),
             12 => Outcome::NamingDone,
-            13 => Outcome::NamingRefused(*item_at(&NAMING_REJECTIONS, first)?),
+            13 => Outcome::NamingRefused(*item_at_position(&NAMING_REJECTIONS, first)?),
             14 => Outcome::NamingChanged(number()?),
             15 => Outcome::AccessDone,
-            16 => Outcome::AccessRefused(*item_at(&ACCESS_REJECTIONS, first)?),
+            16 => Outcome::AccessRefused(*item_at_position(&ACCESS_REJECTIONS, first)?),
             17 => Outcome::Lock(LockOutcome::Held {
                 count: number()?,
                 token: second,
@@ -182,9 +182,9 @@ impl Outcome {
             18 => Outcome::Lock(LockOutcome::Waiting { position: number()? }),
             19 => Outcome::Lock(LockOutcome::Released { count: number()? }),
             20 => Outcome::Lock(LockOutcome::Done),
-            21 => Outcome::Lock(LockOutcome::Refused(*item_at(&LOCK_REJECTIONS, first)?)),
+            21 => Outcome::Lock(LockOutcome::Refused(*item_at_position(&LOCK_REJECTIONS, first)?)),
             30 => Outcome::FollowDone,
-            31 => Outcome::FollowRefused(*item_at(&FOLLOW_REJECTIONS, first)?),
+            31 => Outcome::FollowRefused(*item_at_position(&SYNC_REJECTIONS, first)?),
             34 => Outcome::ResourceDone,
             35 => Outcome::ResourceRefused,
             32 => Outcome::ConfigsChanged(number()?),
@@ -192,10 +192,10 @@ impl Outcome {
             61 => Outcome::AccessOutdated,
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
-            46 => Outcome::ProposalRefused(*item_at(&PROPOSAL_REJECTIONS, first)?),
+            46 => Outcome::ProposalRefused(*item_at_position(&PROPOSAL_REJECTIONS, first)?),
             33 => Outcome::BatchRefused {
                 position: number()?,
-                reason: *item_at(&STEP_REJECTIONS, second)?,
+                reason: *item_at_position(&STEP_REJECTIONS, second)?,
             },
             _ => return None,
         })
@@ -238,10 +238,10 @@ const LOCK_REJECTIONS: [lock::LockRejection; 3] = [
     lock::LockRejection::NotHeld,
     lock::LockRejection::TooMany,
 ];
-const FOLLOW_REJECTIONS: [follow::FollowRejection; 3] = [
-    follow::FollowRejection::Busy,
-    follow::FollowRejection::Nothing,
-    follow::FollowRejection::NotEmpty,
+const SYNC_REJECTIONS: [follow::SyncEditRejection; 3] = [
+    follow::SyncEditRejection::Busy,
+    follow::SyncEditRejection::Nothing,
+    follow::SyncEditRejection::NotEmpty,
 ];
 const STEP_REJECTIONS: [BatchStepError; 5] = [
     BatchStepError::Unexpected,
@@ -275,7 +275,7 @@ fn position<T: PartialEq>(all: &[T], one: &T) -> u64 {
     position.expect("every variant is in its list") as u64
 }
 
-fn item_at<T>(all: &[T], position: u64) -> Option<&T> {
+fn item_at_position<T>(all: &[T], position: u64) -> Option<&T> {
     all.get(usize::try_from(position).ok()?)
 }
 
@@ -322,7 +322,7 @@ mod tests {
         outcomes.extend(NAMESPACE_REJECTIONS.map(Outcome::NamespaceRefused));
         outcomes.extend(INVALID_COMMANDS.map(Outcome::Refused));
         outcomes.extend(NAMING_REJECTIONS.map(Outcome::NamingRefused));
-        outcomes.extend(FOLLOW_REJECTIONS.map(Outcome::FollowRefused));
+        outcomes.extend(SYNC_REJECTIONS.map(Outcome::FollowRefused));
         for outcome in outcomes {
             assert_eq!(Outcome::from_row(outcome.as_row()), Some(outcome));
         }

@@ -33,8 +33,8 @@ use super::heads::{self, OrphanedHistories};
 use super::rows::{self, HistoryHead, RowError, StoredHistory};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
-    Client, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, History, HistoryId, Query, SelectedVersion,
-    Store, VersionSelector,
+    Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, HistoryId, Query,
+    SelectedVersion, Store, VersionSelector,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
@@ -49,7 +49,7 @@ use crate::proposal::{ProposalIndex, Rules};
 /// thread. A reader sees at least everything up to the index that [`Reader::applied`] has returned, because changes
 /// become visible before the index is raised. It may see later changes as well.
 pub struct Reader {
-    view: ArcSwap<View>,
+    view: ArcSwap<InMemoryState>,
     tables: Tables,
     applied: AtomicU64,
     level: AtomicU32,
@@ -66,14 +66,14 @@ pub struct Reader {
 impl fmt::Debug for Reader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reader")
-            .field("applied", &self.applied())
+            .field("applied", &self.applied_index())
             .finish_non_exhaustive()
     }
 }
 
 /// The in-memory part of the state. A snapshot replaces it atomically.
 #[derive(Debug, Default)]
-pub(super) struct View {
+pub(super) struct InMemoryState {
     store: Store,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
@@ -97,7 +97,7 @@ pub enum ReadError {
 }
 
 impl Reader {
-    pub(super) fn new(tables: Tables, view: View, point: DigestPoint, level: u32) -> Reader {
+    pub(super) fn new(tables: Tables, view: InMemoryState, point: DigestPoint, level: u32) -> Reader {
         let mut trail = DigestHistory::default();
         trail.restart(point);
         Reader {
@@ -113,13 +113,13 @@ impl Reader {
     }
 
     /// Index up to which all changes are visible.
-    pub fn applied(&self) -> Index {
+    pub fn applied_index(&self) -> Index {
         Index(self.applied.load(Ordering::Acquire))
     }
 
     /// Returns whether the feature level of the cluster enables a feature.
-    pub fn has(&self, feature: super::Feature) -> bool {
-        feature.is_enabled_at(self.feature_level())
+    pub fn has_feature(&self, feature: super::Feature) -> bool {
+        feature.is_enabled_at_level(self.feature_level())
     }
 
     /// The feature level of the cluster.
@@ -129,13 +129,17 @@ impl Reader {
 
     /// The newest applied entry with the digest of the state after it. `None` while there is none, or while a snapshot
     /// is being installed.
-    pub fn newest_point(&self) -> Option<DigestPoint> {
-        self.check_not_reloading(self.trail().newest()).ok().flatten()
+    pub fn newest_digest_point(&self) -> Option<DigestPoint> {
+        self.check_not_reloading(self.digest_history().newest())
+            .ok()
+            .flatten()
     }
 
     /// The digest of the state after this entry. `None` for entries that are too old or not applied yet.
-    pub fn point(&self, index: Index) -> Option<DigestPoint> {
-        self.check_not_reloading(self.trail().at(index)).ok().flatten()
+    pub fn digest_point(&self, index: Index) -> Option<DigestPoint> {
+        self.check_not_reloading(self.digest_history().point_at_index(index))
+            .ok()
+            .flatten()
     }
 
     /// A consistent view of all rows at this moment.
@@ -143,7 +147,7 @@ impl Reader {
         self.check_not_reloading(self.tables.view())
     }
 
-    fn trail(&self) -> MutexGuard<'_, DigestHistory> {
+    fn digest_history(&self) -> MutexGuard<'_, DigestHistory> {
         self.trail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -154,22 +158,22 @@ impl Reader {
 
     /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
     /// stable version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
+    pub fn select_config_version(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
         self.view.load().store.select(key, client)
     }
 
     /// Returns the gray versions of a config.
-    pub fn grays(&self, key: &ConfigKey) -> GrayVersions {
-        self.view.load().store.grays(key)
+    pub fn gray_versions(&self, key: &ConfigKey) -> GrayVersions {
+        self.view.load().store.gray_versions(key)
     }
 
     /// Returns one gray version of a config.
-    pub fn gray(&self, key: &ConfigKey, name: &str) -> Option<Arc<Gray>> {
-        self.grays(key).by_name(name).cloned()
+    pub fn gray_version(&self, key: &ConfigKey, name: &str) -> Option<Arc<Gray>> {
+        self.gray_versions(key).by_name(name).cloned()
     }
 
     /// Returns the config with this ID.
-    pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
+    pub fn config_by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
         self.view.load().store.by_id(id)
     }
 
@@ -227,7 +231,7 @@ impl Reader {
     pub fn namespaces(&self) -> Vec<Summary> {
         let view = self.view.load();
         let namespaces = view.namespaces.load();
-        let ids = namespaces.in_order().into_iter();
+        let ids = namespaces.ordered_ids().into_iter();
         ids.filter_map(|id| namespaces.summary(&id, view.store.count(&id)))
             .collect()
     }
@@ -242,7 +246,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>, ReadError> {
+    pub fn config_with_author(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>, ReadError> {
         let row = self.tables.get(rows::CONFIGS, key.as_bytes())?;
         self.check_not_reloading(
             row.map(|row| rows::read_config(key.as_bytes(), row))
@@ -254,14 +258,19 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<History>, ReadError> {
+    pub fn history(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables, key)?;
+        let head = read_history_head(&tables, key)?;
         let total = usize::try_from(head.len()).unwrap_or(usize::MAX);
         let positions = page.offset()..page.offset().saturating_add(page.size).min(total);
         let mut items = Vec::new();
         for position in positions {
-            items.extend(row(&tables, key, head, head.next - 1 - position as u64)?);
+            items.extend(read_history_row(
+                &tables,
+                key,
+                head,
+                head.next - 1 - position as u64,
+            )?);
         }
         self.check_not_reloading(Page::new(page, total, items))
     }
@@ -270,7 +279,10 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn deleted_configs(&self, wanted: impl Fn(&ConfigKey) -> bool) -> Result<Vec<History>, ReadError> {
+    pub fn deleted_configs(
+        &self,
+        wanted: impl Fn(&ConfigKey) -> bool,
+    ) -> Result<Vec<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
         let mut found = Vec::new();
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
@@ -282,7 +294,7 @@ impl Reader {
             }
             let head = rows::read_history_head(head)?;
             if head.oldest < head.next {
-                found.extend(row(&tables, &key, head, head.next - 1)?);
+                found.extend(read_history_row(&tables, &key, head, head.next - 1)?);
             }
         }
         self.check_not_reloading(found)
@@ -292,9 +304,9 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>, ReadError> {
+    pub fn history_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables, key)?;
+        let head = read_history_head(&tables, key)?;
         let HistoryHead {
             mut oldest, mut next, ..
         } = head;
@@ -303,7 +315,8 @@ impl Reader {
             let middle = oldest + (next - oldest) / 2;
             match stored_rows(&tables, key, middle..next).next().transpose()? {
                 Some((sequence, found)) if found.row.id == id => {
-                    return self.check_not_reloading(with_content(&tables, head, sequence, found)?);
+                    return self
+                        .check_not_reloading(resolve_history_content(&tables, head, sequence, found)?);
                 }
                 Some((sequence, found)) if found.row.id < id => oldest = sequence + 1,
                 _ => next = middle,
@@ -316,13 +329,17 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_newest(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<History>, ReadError> {
+    pub fn newest_history_row(
+        &self,
+        key: &ConfigKey,
+        config: ConfigId,
+    ) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables, key)?;
+        let head = read_history_head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.config_id == config {
-                return self.check_not_reloading(with_content(&tables, head, sequence, found)?);
+                return self.check_not_reloading(resolve_history_content(&tables, head, sequence, found)?);
             }
         }
         self.check_not_reloading(None)
@@ -332,9 +349,9 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_has(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
+    pub fn history_contains_md5(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables, key)?;
+        let head = read_history_head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             if found?.1.row.md5 == md5 {
                 return self.check_not_reloading(true);
@@ -349,12 +366,12 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_content(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables, key)?;
+        let head = read_history_head(&tables, key)?;
         for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.md5 == md5 {
                 return self.check_not_reloading(
-                    with_content(&tables, head, sequence, found)?.map(|row| row.content),
+                    resolve_history_content(&tables, head, sequence, found)?.map(|row| row.content),
                 );
             }
         }
@@ -362,7 +379,7 @@ impl Reader {
     }
 
     /// Users, roles and permissions.
-    pub fn access(&self) -> Arc<Directory> {
+    pub fn access_directory(&self) -> Arc<Directory> {
         self.view.load().access.load_full()
     }
 
@@ -404,8 +421,8 @@ impl Reader {
     }
 
     /// Records the digests after the newest entries.
-    pub(super) fn record_points(&self, points: Vec<DigestPoint>) {
-        let mut trail = self.trail();
+    pub(super) fn record_digest_points(&self, points: Vec<DigestPoint>) {
+        let mut trail = self.digest_history();
         points.into_iter().for_each(|point| trail.push(point));
     }
 
@@ -425,7 +442,7 @@ impl Reader {
             view.store.publish(&key, entry);
         }
         for (key, versions) in grays {
-            view.store.publish_grays(&key, versions);
+            view.store.publish_gray_versions(&key, versions);
         }
         if let Some(namespaces) = namespaces {
             view.namespaces.store(Arc::new(namespaces));
@@ -437,8 +454,8 @@ impl Reader {
         self.applied.store(applied.0, Ordering::Release);
     }
 
-    pub(super) fn replace(&self, view: View, point: DigestPoint, level: u32) {
-        self.trail().restart(point);
+    pub(super) fn replace(&self, view: InMemoryState, point: DigestPoint, level: u32) {
+        self.digest_history().restart(point);
         self.view.store(Arc::new(view));
         self.level.store(level, Ordering::Release);
         self.applied.store(point.index.0, Ordering::Release);
@@ -466,12 +483,12 @@ impl Reader {
     }
 }
 
-impl View {
+impl InMemoryState {
     /// Loads the in-memory part from the tables and computes its digest.
     pub(super) fn read(
         tables: &Tables,
         is_lone: bool,
-    ) -> Result<(View, OrphanedHistories, Digest), OpenError> {
+    ) -> Result<(InMemoryState, OrphanedHistories, Digest), OpenError> {
         let store = Store::default();
         let mut entries = Vec::new();
         let mut digest = Digest::default();
@@ -488,14 +505,14 @@ impl View {
             store.publish(&entry.key.clone(), Some(entry));
         }
         let mut grays: HashMap<ConfigKey, Vec<Arc<Gray>>> = HashMap::new();
-        for row in tables.scan(rows::GRAYS, &[]) {
+        for row in tables.scan(rows::GRAY_VERSIONS, &[]) {
             let (key, row) = row?;
-            let gray = rows::read_gray(&key, row)?;
-            digest += Digest::of_gray(&gray);
+            let gray = rows::read_gray_version(&key, row)?;
+            digest += Digest::of_gray_version(&gray);
             grays.entry(gray.key.clone()).or_default().push(Arc::new(gray));
         }
         for (key, variants) in grays {
-            store.publish_grays(&key, GrayVersions::new(variants));
+            store.publish_gray_versions(&key, GrayVersions::new(variants));
         }
         let mut namespaces = Namespaces::default();
         for row in tables.scan(rows::NAMESPACES, &[]) {
@@ -514,7 +531,7 @@ impl View {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
-                access.take(rows::access::read(table, &key, row)?);
+                access.apply_change(rows::access::read(table, &key, row)?);
             }
         }
         let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::task_key())?;
@@ -525,7 +542,7 @@ impl View {
             let (name, text) = rows::naming::read_switch(&key, row)?;
             documents.set(&name, &text);
         }
-        let view = View {
+        let view = InMemoryState {
             documents: ArcSwap::from_pointee(documents),
             store,
             namespaces: ArcSwap::from_pointee(namespaces),
@@ -536,20 +553,20 @@ impl View {
     }
 }
 
-fn head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> {
+fn read_history_head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> {
     let row = tables.get(rows::HISTORY_HEADS, key.as_bytes())?;
     Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
 }
 
 /// Reads a history row; `None` if the row or its content is lost.
-fn row(
+fn read_history_row(
     tables: &TablesView,
     key: &ConfigKey,
     head: HistoryHead,
     sequence: u64,
-) -> Result<Option<History>, ReadError> {
+) -> Result<Option<ConfigHistoryRow>, ReadError> {
     match stored_rows(tables, key, sequence..=sequence).next().transpose()? {
-        Some((_, stored)) => with_content(tables, head, sequence, stored),
+        Some((_, stored)) => resolve_history_content(tables, head, sequence, stored),
         None => Ok(None),
     }
 }
@@ -570,19 +587,19 @@ fn stored_rows<'a>(
 
 /// Returns a history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if the
 /// content is lost.
-fn with_content(
+fn resolve_history_content(
     tables: &TablesView,
     head: HistoryHead,
     sequence: u64,
     stored: StoredHistory,
-) -> Result<Option<History>, ReadError> {
+) -> Result<Option<ConfigHistoryRow>, ReadError> {
     let StoredHistory { row, content_follows } = stored;
     if !content_follows {
         return Ok(Some(row));
     }
     let found =
         next_stable_content(tables, &row.key, sequence + 1..head.next)?.filter(|(md5, _)| *md5 == row.md5);
-    Ok(found.map(|(_, content)| History { content, ..row }))
+    Ok(found.map(|(_, content)| ConfigHistoryRow { content, ..row }))
 }
 
 /// Returns the content of the first of these rows that belongs to the stable version, or the content of the current

@@ -59,19 +59,21 @@ use storage::{StateLayout, StorageError, Table, TablesBatch};
 
 use super::command::{
     CommandError, md5_from_wire, rule_from_wire, rule_to_wire, type_from_wire, type_to_wire,
-    variant_from_wire, variant_to_wire,
+    version_selector_from_wire, version_selector_to_wire,
 };
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
 use crate::config::{
-    ConfigId, Entry, EntryWithAuthor, Gray, History, HistoryId, HistoryPosition, Operation, VersionSelector,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, HistoryPosition, Operation,
+    VersionSelector,
 };
 use crate::follow::reason_without_credentials;
 use crate::model::{Attributes, ConfigKey, HttpDate};
 use crate::namespace::Namespace;
 
 pub(super) use crate::kinds::tables::{
-    CONFIGS, GRAYS, HISTORY, HISTORY_DAYS, HISTORY_HEADS, LEVEL, MEMBERSHIP, NAMESPACES, OUTCOMES, SESSIONS,
+    CONFIGS, FEATURE_LEVEL, GRAY_VERSIONS, HISTORY, HISTORY_DAYS, HISTORY_HEADS, MEMBERSHIP, NAMESPACES,
+    OPERATION_OUTCOMES, SESSIONS,
 };
 
 /// Description of these tables for storage repairs.
@@ -91,7 +93,7 @@ pub const LAYOUT: StateLayout = StateLayout {
 /// consistent, and no user, permission or approval rule is lost.
 const DISCARDABLE_TABLES: &[(Table, &str)] = &[
     (CONFIGS, "configs"),
-    (GRAYS, "gray versions"),
+    (GRAY_VERSIONS, "gray versions"),
     (HISTORY_HEADS, "config history heads"),
     (HISTORY, "history"),
     (HISTORY_DAYS, "history days"),
@@ -129,7 +131,7 @@ pub(super) fn put(batch: &mut TablesBatch, table: Table, key: &[u8], row: &impl 
     batch.put_with(table, key, |out| row.encode_raw(out));
 }
 
-pub(super) fn membership(index: Index, configuration: &Configuration) -> Bytes {
+pub(super) fn encode_membership(index: Index, configuration: &Configuration) -> Bytes {
     wire::MembershipRow {
         index: index.0,
         configuration: configuration.encode(),
@@ -145,7 +147,7 @@ pub(super) fn read_membership(row: Bytes) -> Result<(Index, Configuration), RowE
     Ok((Index(row.index), configuration))
 }
 
-pub(super) fn level(level: u32, restored_ms: u64) -> Bytes {
+pub(super) fn encode_feature_level(level: u32, restored_ms: u64) -> Bytes {
     wire::LevelRow { level, restored_ms }.encode_to_vec().into()
 }
 
@@ -163,7 +165,7 @@ pub(super) fn session_key(node: NodeId) -> [u8; 8] {
     node.0.to_be_bytes()
 }
 
-pub(super) fn session(session: &Session) -> Bytes {
+pub(super) fn encode_session(session: &Session) -> Bytes {
     let row = wire::SessionRow {
         incarnation: session.incarnation.0,
         boot: session.boot.0,
@@ -182,10 +184,10 @@ pub(super) fn read_session(key: &[u8], row: Bytes) -> Result<(NodeId, Session), 
         low_watermark: row.low_watermark,
         outcomes: Default::default(),
     };
-    Ok((NodeId(number_at_end(key, 0, "sessions")?), session))
+    Ok((NodeId(read_trailing_number(key, 0, "sessions")?), session))
 }
 
-pub(super) fn block_key(node: NodeId, block: u64) -> [u8; 16] {
+pub(super) fn outcome_block_key(node: NodeId, block: u64) -> [u8; 16] {
     let mut key = [0; 16];
     key[..8].copy_from_slice(&node.0.to_be_bytes());
     key[8..].copy_from_slice(&block.to_be_bytes());
@@ -193,7 +195,9 @@ pub(super) fn block_key(node: NodeId, block: u64) -> [u8; 16] {
 }
 
 /// A block of outcomes. `None` for an empty block, whose row is removed.
-pub(super) fn block(outcomes: impl Iterator<Item = (u64, Outcome)>) -> Option<wire::ResultBlock> {
+pub(super) fn encode_outcome_block(
+    outcomes: impl Iterator<Item = (u64, Outcome)>,
+) -> Option<wire::ResultBlock> {
     let results: Vec<_> = outcomes
         .map(|(counter, outcome)| {
             let (kind, first, second) = outcome.as_row();
@@ -208,10 +212,10 @@ pub(super) fn block(outcomes: impl Iterator<Item = (u64, Outcome)>) -> Option<wi
     (!results.is_empty()).then_some(wire::ResultBlock { results })
 }
 
-pub(super) fn read_block(key: &[u8], row: Bytes) -> Result<(NodeId, Vec<(u64, Outcome)>), RowError> {
+pub(super) fn read_outcome_block(key: &[u8], row: Bytes) -> Result<(NodeId, Vec<(u64, Outcome)>), RowError> {
     let table = "outcomes";
-    let block = number_at_end(key, 8, table)?;
-    let node = number_at_end(key.get(..8).unwrap_or_default(), 0, table)?;
+    let block = read_trailing_number(key, 8, table)?;
+    let node = read_trailing_number(key.get(..8).unwrap_or_default(), 0, table)?;
     let row = wire::ResultBlock::decode(row).map_err(row_error(table))?;
     let outcomes = row.results.into_iter().map(|result| {
         let outcome = Outcome::from_row((result.kind, result.first, result.second));
@@ -224,7 +228,7 @@ pub(super) fn read_block(key: &[u8], row: Bytes) -> Result<(NodeId, Vec<(u64, Ou
     Ok((NodeId(node), outcomes.collect::<Result<_, RowError>>()?))
 }
 
-pub(super) fn namespace(namespace: &Namespace) -> Bytes {
+pub(super) fn encode_namespace(namespace: &Namespace) -> Bytes {
     let row = wire::NamespaceRow {
         name: namespace.name.clone(),
         description: namespace.description.clone(),
@@ -246,7 +250,7 @@ pub(super) fn read_namespace(row: Bytes) -> Result<Namespace, RowError> {
     })
 }
 
-pub(super) fn config(detail: &EntryWithAuthor) -> wire::ConfigRow {
+pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
     let entry = &detail.entry;
     let Attributes {
         kind,
@@ -267,10 +271,10 @@ pub(super) fn config(detail: &EntryWithAuthor) -> wire::ConfigRow {
         modified_ms: entry.modified_ms,
         app_name: app_name.to_string(),
         tags: tags.iter().map(|tag| tag.to_string()).collect(),
-        description: text_to_wire(description),
-        purpose: text_to_wire(purpose),
-        effect: text_to_wire(effect),
-        schema: text_to_wire(schema),
+        description: optional_string_to_wire(description),
+        purpose: optional_string_to_wire(purpose),
+        effect: optional_string_to_wire(effect),
+        schema: optional_string_to_wire(schema),
         encrypted_data_key: encrypted_data_key.to_string(),
         user: detail.user.clone(),
         ip: detail.ip.clone(),
@@ -299,7 +303,7 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, Row
         content: Bytes::copy_from_slice(&row.content),
         md5,
         md5_hex: md5.hex(),
-        attributes: attributes.shared(),
+        attributes: attributes.into_shared(),
         created_ms: row.created_ms,
         modified_ms: row.modified_ms,
         last_modified: HttpDate::from_ms(row.modified_ms),
@@ -320,7 +324,7 @@ pub(super) fn gray_key(key: &ConfigKey, name: &str) -> Vec<u8> {
     bytes
 }
 
-fn text_to_wire(text: &Option<Box<str>>) -> Option<String> {
+fn optional_string_to_wire(text: &Option<Box<str>>) -> Option<String> {
     text.as_deref().map(str::to_owned)
 }
 
@@ -338,10 +342,10 @@ fn extra_attributes_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
     } = attributes;
     wire::MoreAttributes {
         tags: tags.iter().map(|tag| tag.to_string()).collect(),
-        description: text_to_wire(description),
-        purpose: text_to_wire(purpose),
-        effect: text_to_wire(effect),
-        schema: text_to_wire(schema),
+        description: optional_string_to_wire(description),
+        purpose: optional_string_to_wire(purpose),
+        effect: optional_string_to_wire(effect),
+        schema: optional_string_to_wire(schema),
     }
 }
 
@@ -369,10 +373,10 @@ fn attributes_from_wire(
         schema: schema.map(String::into_boxed_str),
         encrypted_data_key: encrypted_data_key.into(),
     };
-    Ok(attributes.shared())
+    Ok(attributes.into_shared())
 }
 
-pub(super) fn gray(gray: &Gray) -> Bytes {
+pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
     let Attributes {
         kind,
         app_name,
@@ -398,7 +402,7 @@ pub(super) fn gray(gray: &Gray) -> Bytes {
     row.encode_to_vec().into()
 }
 
-pub(super) fn read_gray(key: &[u8], row: Bytes) -> Result<Gray, RowError> {
+pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<Gray, RowError> {
     let table = "grays";
     let malformed = || row_error(table)("the key is malformed");
     let end = key.iter().rposition(|&byte| byte == 0).ok_or_else(malformed)?;
@@ -427,7 +431,7 @@ pub(super) fn read_gray(key: &[u8], row: Bytes) -> Result<Gray, RowError> {
     })
 }
 
-pub(super) fn history_head(head: HistoryHead) -> wire::HistoryHead {
+pub(super) fn encode_history_head(head: HistoryHead) -> wire::HistoryHead {
     wire::HistoryHead {
         oldest: head.oldest,
         next: head.next,
@@ -461,13 +465,13 @@ pub(super) fn history_prefix(key: &ConfigKey) -> Vec<u8> {
 }
 
 /// Extracts the sequence number from the key of a history row.
-pub(super) fn sequence_of_history(key: &[u8]) -> Result<u64, RowError> {
+pub(super) fn read_history_sequence(key: &[u8]) -> Result<u64, RowError> {
     let sequence = key.last_chunk().copied().map(u64::from_be_bytes);
     sequence.ok_or_else(|| row_error("history")("the key is malformed"))
 }
 
 /// Extracts the config key from the key of a history row.
-pub(super) fn config_of_history(key: &[u8]) -> Result<ConfigKey, RowError> {
+pub(super) fn read_history_config_key(key: &[u8]) -> Result<ConfigKey, RowError> {
     let end = key.len().checked_sub(9);
     let config = end.and_then(|end| ConfigKey::from_bytes(key.get(..end)?));
     config.ok_or_else(|| row_error("history")("the key is malformed"))
@@ -476,7 +480,7 @@ pub(super) fn config_of_history(key: &[u8]) -> Result<ConfigKey, RowError> {
 /// A history row in its stored form.
 pub(super) struct StoredHistory {
     /// The row; without its content if `content_follows`.
-    pub(super) row: History,
+    pub(super) row: ConfigHistoryRow,
     /// The content is stored in the next row of the stable version, or in the current config if there is no such row.
     pub(super) content_follows: bool,
 }
@@ -487,7 +491,7 @@ pub(super) struct StoredHistory {
 /// written only once, which most are.
 ///
 /// Imported rows always include their content, because the source registry may be missing changes between them.
-pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow {
+pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool) -> wire::HistoryRow {
     let content_follows =
         is_own && row.operation == Operation::Insert && row.variant == VersionSelector::Formal;
     let operation = match row.operation {
@@ -505,7 +509,7 @@ pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow
         nid: row.id.0,
         config_id: row.config_id.0,
         operation: operation.into(),
-        variant: variant_to_wire(&row.variant),
+        variant: version_selector_to_wire(&row.variant),
         content: if content_follows {
             Bytes::new()
         } else {
@@ -553,12 +557,12 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
     let is_whole = row.more.is_some();
     let attributes =
         attributes_from_wire(row.r#type, row.app_name, row.encrypted_data_key, row.more).map_err(wrong)?;
-    let row = History {
+    let row = ConfigHistoryRow {
         id: HistoryId(row.nid),
         key: key.clone(),
         config_id: ConfigId(row.config_id),
         operation,
-        variant: variant_from_wire(row.variant).map_err(wrong)?,
+        variant: version_selector_from_wire(row.variant).map_err(wrong)?,
         md5: md5_from_wire(&row.md5).map_err(wrong)?,
         content: row.content,
         attributes,
@@ -593,11 +597,11 @@ pub(super) fn read_day_key(key: &[u8]) -> Result<(u64, ConfigKey), RowError> {
     let malformed = || row_error("history days")("the key is malformed");
     let (day, key) = key.split_at_checked(8).ok_or_else(malformed)?;
     let key = ConfigKey::from_bytes(key).ok_or_else(malformed)?;
-    Ok((number_at_end(day, 0, "history days")?, key))
+    Ok((read_trailing_number(day, 0, "history days")?, key))
 }
 
 /// Reads the number in the 8 bytes at offset `at`, which must be the end of the key.
-fn number_at_end(key: &[u8], at: usize, table: &'static str) -> Result<u64, RowError> {
+fn read_trailing_number(key: &[u8], at: usize, table: &'static str) -> Result<u64, RowError> {
     let bytes = key.get(at..).and_then(|bytes| <[u8; 8]>::try_from(bytes).ok());
     bytes
         .map(u64::from_be_bytes)

@@ -35,14 +35,14 @@ use crate::config::{
 };
 use crate::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use crate::namespace::{NamespaceData, NamespaceError};
-use support::{Log, Node, authorship, key, put};
+use support::{Log, Node, authorship, key, publish_command};
 
 fn page(number: usize, size: usize) -> PageRequest {
     PageRequest::new(number, size).expect("a page")
 }
 
 /// Applies one command in a separate batch of log entries.
-fn run(node: &mut Node, log: &mut Log, command: Command) -> Outcome {
+fn run_command(node: &mut Node, log: &mut Log, command: Command) -> Outcome {
     let entry = log.command(command);
     let done = node.state_mut().apply(&[entry]).expect("applies");
     assert_eq!(done.applied.len(), 1);
@@ -58,21 +58,24 @@ fn published_config_is_readable_with_all_fields() {
         app_name: Some("app".into()),
         ..Publish::new(key("d"), "content", authorship(1_000))
     };
-    let outcome = run(&mut node, &mut log, Command::ConfigPut(Box::new(publish)));
+    let outcome = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(publish)));
     let id = ConfigId(log.last_index().0 << 12);
     assert_eq!(outcome, Outcome::ConfigInserted(id));
     let reader = node.reader();
-    assert_eq!(reader.applied(), log.last_index());
+    assert_eq!(reader.applied_index(), log.last_index());
     let entry = reader.get(&key("d")).expect("readable");
     assert_eq!(
         (&entry.content[..], entry.md5, entry.id),
         (&b"content"[..], Md5::of(b"content"), id)
     );
     assert_eq!(entry.last_modified.as_str(), "Thu, 01 Jan 1970 00:00:01 GMT");
-    let detail = reader.detail(&key("d")).expect("reads").expect("is there");
+    let detail = reader
+        .config_with_author(&key("d"))
+        .expect("reads")
+        .expect("is there");
     assert_eq!(detail.entry, *entry);
     assert_eq!(entry.attributes.description.as_deref(), Some("about"));
-    assert_eq!(reader.by_id(id).as_ref(), Some(&entry));
+    assert_eq!(reader.config_by_id(id).as_ref(), Some(&entry));
     let by_tag = Query {
         tags: vec![Pattern::accurate("t1")],
         ..Query::all(NamespaceId::default())
@@ -89,9 +92,9 @@ fn published_config_is_readable_with_all_fields() {
 fn events_report_visible_changes_in_log_order() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
-        log.command(put("d", "one", 1)),
-        log.command(put("d", "one", 2)),
-        log.command(put("d", "two", 3)),
+        log.command(publish_command("d", "one", 1)),
+        log.command(publish_command("d", "one", 2)),
+        log.command(publish_command("d", "two", 3)),
         log.command(Command::ConfigPut(Box::new(Publish {
             variant: VersionSelector::beta("10.0.0.1"),
             ..Publish::new(key("d"), "beta", authorship(4))
@@ -108,7 +111,7 @@ fn events_report_visible_changes_in_log_order() {
         })),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
-    let beta = node.reader().grays(&key("d"));
+    let beta = node.reader().gray_versions(&key("d"));
     let none = GrayVersions::default;
     let versions = |content: Option<&str>, grays| Versions {
         formal: content.map(|content| Md5::of(content.as_bytes())),
@@ -138,22 +141,28 @@ fn events_report_visible_changes_in_log_order() {
         labels: None,
     };
     assert!(matches!(
-        node.reader().select(&key("d"), &client),
+        node.reader().select_config_version(&key("d"), &client),
         Some(SelectedVersion::Gray(_))
     ));
-    assert!(node.reader().select(&key("d"), &Client::default()).is_none());
+    assert!(
+        node.reader()
+            .select_config_version(&key("d"), &Client::default())
+            .is_none()
+    );
 }
 
 #[test]
 fn removal_by_id_skips_recreated_config() {
     let (mut node, mut log) = Node::with_session();
-    let Outcome::ConfigInserted(old) = run(&mut node, &mut log, put("d", "one", 1)) else {
+    let Outcome::ConfigInserted(old) = run_command(&mut node, &mut log, publish_command("d", "one", 1))
+    else {
         panic!("no insert")
     };
-    let Outcome::ConfigInserted(other) = run(&mut node, &mut log, put("e", "two", 1)) else {
+    let Outcome::ConfigInserted(other) = run_command(&mut node, &mut log, publish_command("e", "two", 1))
+    else {
         panic!("no insert")
     };
-    run_quietly(
+    run_and_assert_accepted(
         &mut node,
         &mut log,
         Command::ConfigRemove(Removal {
@@ -162,19 +171,22 @@ fn removal_by_id_skips_recreated_config() {
             authorship: authorship(2),
         }),
     );
-    run_quietly(&mut node, &mut log, put("d", "again", 3));
+    run_and_assert_accepted(&mut node, &mut log, publish_command("d", "again", 3));
     let configs = vec![(key("d"), old), (key("e"), other), (key("nosuch"), ConfigId(7))];
     let batch = Command::ConfigRemoveBatch {
         configs,
         authorship: authorship(4),
     };
-    assert_eq!(run(&mut node, &mut log, batch), Outcome::ConfigsRemoved(1));
+    assert_eq!(
+        run_command(&mut node, &mut log, batch),
+        Outcome::ConfigsRemoved(1)
+    );
     assert!(node.reader().get(&key("d")).is_some());
     assert!(node.reader().get(&key("e")).is_none());
 }
 
-fn run_quietly(node: &mut Node, log: &mut Log, command: Command) {
-    let outcome = run(node, log, command);
+fn run_and_assert_accepted(node: &mut Node, log: &mut Log, command: Command) {
+    let outcome = run_command(node, log, command);
     assert!(
         !matches!(outcome, Outcome::Refused(_) | Outcome::Unknown),
         "{outcome:?}"
@@ -192,11 +204,11 @@ fn invalid_gray_rule_and_eleventh_gray_version_are_rejected() {
     };
     let refused = Outcome::GrayRefused(GrayError::RuleFormat);
     assert_eq!(
-        run(&mut node, &mut log, gray(VersionSelector::beta(" "))),
+        run_command(&mut node, &mut log, gray(VersionSelector::beta(" "))),
         refused
     );
     for number in 0..10 {
-        let outcome = run(
+        let outcome = run_command(
             &mut node,
             &mut log,
             gray(VersionSelector::tag(&format!("t{number}"))),
@@ -204,10 +216,10 @@ fn invalid_gray_rule_and_eleventh_gray_version_are_rejected() {
         assert!(matches!(outcome, Outcome::ConfigInserted(_)), "{outcome:?}");
     }
     assert_eq!(
-        run(&mut node, &mut log, gray(VersionSelector::tag("more"))),
+        run_command(&mut node, &mut log, gray(VersionSelector::tag("more"))),
         Outcome::GrayRefused(GrayError::TooMany)
     );
-    assert_eq!(node.reader().grays(&key("d")).as_slice().len(), 10);
+    assert_eq!(node.reader().gray_versions(&key("d")).as_slice().len(), 10);
 }
 
 #[test]
@@ -220,7 +232,7 @@ fn namespaces_count_their_configs() {
         now_ms: 1,
     };
     assert_eq!(
-        run(
+        run_command(
             &mut node,
             &mut log,
             Command::NamespaceCreate(wanted("dev", "Dev"))
@@ -229,7 +241,7 @@ fn namespaces_count_their_configs() {
     );
     let exists = Outcome::NamespaceRefused(NamespaceError::Exists);
     assert_eq!(
-        run(
+        run_command(
             &mut node,
             &mut log,
             Command::NamespaceCreate(wanted("dev", "Dev"))
@@ -238,7 +250,7 @@ fn namespaces_count_their_configs() {
     );
     let built_in = Outcome::NamespaceRefused(NamespaceError::BuiltIn);
     assert_eq!(
-        run(
+        run_command(
             &mut node,
             &mut log,
             Command::NamespaceCreate(wanted("public", "x"))
@@ -246,19 +258,19 @@ fn namespaces_count_their_configs() {
         built_in
     );
     let in_dev = ConfigKey::new(&NamespaceId::new("dev"), "g", "d");
-    run_quietly(
+    run_and_assert_accepted(
         &mut node,
         &mut log,
         Command::ConfigPut(Box::new(Publish::new(in_dev, "x", authorship(1)))),
     );
-    run_quietly(&mut node, &mut log, put("d", "x", 1));
+    run_and_assert_accepted(&mut node, &mut log, publish_command("d", "x", 1));
     let summaries = node.reader().namespaces();
     let shown: Vec<_> = summaries
         .iter()
         .map(|one| (one.id.as_str(), &*one.name, one.config_count, one.kind))
         .collect();
     assert_eq!(shown, [("", "public", 1, 0), ("dev", "Dev", 1, 2)]);
-    run_quietly(
+    run_and_assert_accepted(
         &mut node,
         &mut log,
         Command::NamespaceUpdate(wanted("dev", "New")),
@@ -269,7 +281,7 @@ fn namespaces_count_their_configs() {
             .map(|one| one.name),
         Some("New".into())
     );
-    run_quietly(
+    run_and_assert_accepted(
         &mut node,
         &mut log,
         Command::NamespaceDelete(NamespaceId::new("dev")),
@@ -277,7 +289,7 @@ fn namespaces_count_their_configs() {
     assert_eq!(node.reader().namespace(&NamespaceId::new("dev")), None);
     let missing = Outcome::NamespaceRefused(NamespaceError::Missing);
     assert_eq!(
-        run(
+        run_command(
             &mut node,
             &mut log,
             Command::NamespaceDelete(NamespaceId::new("dev"))
@@ -295,10 +307,10 @@ fn invalid_command_is_rejected_and_apply_continues() {
             EntryKind::Command,
             Bytes::from_static(&[ENVELOPE_VERSION, 0xff, 0xff]),
         ),
-        log.raw(|envelope| envelope.operation = None),
-        log.raw(|envelope| envelope.level = FEATURE_LEVEL_MAX + 1),
-        log.raw(|envelope| envelope.command = Some(support::put_without_md5())),
-        log.command(put("d", "fine", 1)),
+        log.modified_envelope_entry(|envelope| envelope.operation = None),
+        log.modified_envelope_entry(|envelope| envelope.level = FEATURE_LEVEL_MAX + 1),
+        log.modified_envelope_entry(|envelope| envelope.command = Some(support::put_without_md5())),
+        log.command(publish_command("d", "fine", 1)),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
     let outcomes: Vec<_> = done.applied.iter().map(|applied| applied.outcome).collect();
@@ -326,16 +338,16 @@ fn unknown_version_or_kind_stops_apply_without_changes() {
                 Bytes::from_static(&[ENVELOPE_VERSION + 1, 1, 2, 3]),
             )
         },
-        |log| log.raw(|envelope| envelope.command = None),
+        |log| log.modified_envelope_entry(|envelope| envelope.command = None),
         |log| log.command(Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX + 1)),
     ];
     for make in unknown {
         let (mut node, mut log) = Node::with_session();
         let before = node.rows();
         let entries = [
-            log.command(put("d", "x", 1)),
+            log.command(publish_command("d", "x", 1)),
             make(&mut log),
-            log.command(put("e", "x", 1)),
+            log.command(publish_command("e", "x", 1)),
         ];
         let fault = node.state_mut().apply(&entries).expect_err("stops");
         assert!(
@@ -357,7 +369,7 @@ fn unknown_version_or_kind_stops_apply_without_changes() {
 #[test]
 fn log_checksum_chain_is_verified() {
     let (mut node, mut log) = Node::with_session();
-    let mut entry = log.command(put("d", "x", 1));
+    let mut entry = log.command(publish_command("d", "x", 1));
     entry.previous.0 ^= 1;
     let state = node.state_mut();
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| state.apply(&[entry]).map(drop)));
@@ -375,7 +387,7 @@ fn membership_and_noop_entries_advance_applied_point() {
     let done = node.state_mut().apply(&entries).expect("applies");
     assert_eq!(done, AppliedRange::default());
     assert_eq!(node.state_mut().configuration(), members);
-    assert_eq!(node.state_mut().applied().id, entries[1].id);
+    assert_eq!(node.state_mut().last_applied().id, entries[1].id);
     let node = node.restart(&log);
     assert_eq!(node.state().configuration(), members);
 }
@@ -383,18 +395,21 @@ fn membership_and_noop_entries_advance_applied_point() {
 #[test]
 fn snapshot_transfers_entire_state() {
     let (mut source, mut log) = Node::with_session();
-    workload::run(&mut source, &mut log, 7, 300);
-    let mut target = Node::joining(2);
+    workload::apply_random_commands(&mut source, &mut log, 7, 300);
+    let mut target = Node::new_joining(2);
     let view = source.state().tables().view();
     let meta = source
         .snapshots()
         .create_from_view(&view, &source.state().configuration())
         .expect("a snapshot");
     assert_eq!(meta.last.index, log.last_index());
-    target.receive(source.snapshots(), &meta);
+    target.receive_snapshot(source.snapshots(), &meta);
     let old_reader: Arc<Reader> = target.reader();
     let snapshots = target.snapshots().clone();
-    let events = target.state_mut().install(&snapshots, &meta).expect("installs");
+    let events = target
+        .state_mut()
+        .install_snapshot(&snapshots, &meta)
+        .expect("installs");
     assert_eq!(
         events,
         vec![Event::Reloaded {
@@ -403,7 +418,7 @@ fn snapshot_transfers_entire_state() {
     );
     assert_eq!(target.rows(), source.rows());
     assert_eq!(
-        old_reader.applied(),
+        old_reader.applied_index(),
         meta.last.index,
         "readers go on with the new state"
     );
@@ -411,7 +426,7 @@ fn snapshot_transfers_entire_state() {
     // The installed snapshot also contains the operation IDs, so an operation applied before the snapshot is not
     // applied again.
     let repeated = log.repeat_last_command();
-    let next = log.command(put("after", "x", 9));
+    let next = log.command(publish_command("after", "x", 9));
     for node in [&mut source, &mut target] {
         let done = node
             .state_mut()
@@ -427,5 +442,5 @@ fn snapshot_transfers_entire_state() {
     drop(old_reader);
     let target = target.restart(&log);
     assert_eq!(target.rows(), source.rows());
-    assert_eq!(target.state().applied().id.index, next.index());
+    assert_eq!(target.state().last_applied().id.index, next.index());
 }

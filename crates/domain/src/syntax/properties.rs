@@ -4,14 +4,15 @@
 use super::PositionedError;
 
 /// Number of digits after `\u`.
-const DIGITS: u8 = 4;
+const UNICODE_ESCAPE_DIGITS: u8 = 4;
 
-const fn is_end(byte: u8) -> bool {
+const fn is_line_end(byte: u8) -> bool {
     matches!(byte, b'\n' | b'\r')
 }
 
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {
-    let malformed = |at| PositionedError::at(text, at, "\\u must be followed by four hexadecimal digits");
+    let malformed =
+        |at| PositionedError::at_byte_offset(text, at, "\\u must be followed by four hexadecimal digits");
     let mut bytes = text.bytes().enumerate().peekable();
     // Whether leading whitespace is being skipped, and whether the line continues the previous one.
     let (mut skips_blanks, mut continues) = (true, false);
@@ -22,17 +23,17 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     let mut escape: Option<(usize, u8)> = None;
     while let Some((at, byte)) = bytes.next() {
         if skips_blanks {
-            if matches!(byte, b' ' | b'\t' | 0x0c) || (is_end(byte) && !continues) {
+            if matches!(byte, b' ' | b'\t' | 0x0c) || (is_line_end(byte) && !continues) {
                 continue;
             }
             (skips_blanks, continues) = (false, false);
         }
         if !has_text && !is_escaped && matches!(byte, b'#' | b'!') {
-            while bytes.next_if(|&(_, byte)| !is_end(byte)).is_some() {}
+            while bytes.next_if(|&(_, byte)| !is_line_end(byte)).is_some() {}
             skips_blanks = true;
             continue;
         }
-        match (is_end(byte), is_escaped, escape) {
+        match (is_line_end(byte), is_escaped, escape) {
             (true, true, _) => {
                 (is_escaped, skips_blanks, continues) = (false, true, true);
                 if byte == b'\r' {
@@ -45,7 +46,7 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
             (true, false, None) => (has_text, skips_blanks) = (false, true),
             (false, true, None) => {
                 (is_escaped, has_text) = (false, true);
-                escape = (byte == b'u').then_some((at - 1, DIGITS));
+                escape = (byte == b'u').then_some((at - 1, UNICODE_ESCAPE_DIGITS));
             }
             (false, false, _) if byte == b'\\' => is_escaped = true,
             (false, false, Some((begin, missing))) => {

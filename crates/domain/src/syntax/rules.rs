@@ -69,7 +69,7 @@ pub struct Rules {
 
 impl Rules {
     /// The mode for a config.
-    pub fn mode_of(&self, data_id: &str) -> Mode {
+    pub fn mode_for_data_id(&self, data_id: &str) -> Mode {
         let mut patterns = self.patterns.iter();
         let found = patterns.find(|rule| Pattern::blur(&rule.data_id).matches(data_id));
         found.map_or(self.mode, |rule| rule.mode)

@@ -4,7 +4,7 @@
 use super::*;
 
 /// Line, column and reason of the first error.
-fn error(format: Format, text: &str) -> (usize, usize, String) {
+fn first_syntax_error(format: Format, text: &str) -> (usize, usize, String) {
     let SyntaxError {
         line, column, why, ..
     } = check(format, text).expect_err(text);
@@ -52,7 +52,7 @@ fn error_reports_line_and_column() {
             "\\u must be followed",
         ),
     ] {
-        let (at_line, at_column, reason) = error(format, text);
+        let (at_line, at_column, reason) = first_syntax_error(format, text);
         assert_eq!((at_line, at_column), (line, column), "{text}: {reason}");
         assert!(reason.contains(why), "{text}: {reason}");
     }
@@ -125,9 +125,9 @@ fn duplicate_toml_keys_are_rejected() {
         "[[a]]\n[a]\n",
         "a.b = 1\na.b.c = 2\n",
     ] {
-        error(Format::Toml, text);
+        first_syntax_error(Format::Toml, text);
     }
-    let (line, column, reason) = error(Format::Toml, "a = 1\n[b]\n c = 2000-1-1\n");
+    let (line, column, reason) = first_syntax_error(Format::Toml, "a = 1\n[b]\n c = 2000-1-1\n");
     assert_eq!((line, column), (3, 6), "{reason}");
 }
 
@@ -136,14 +136,14 @@ fn long_toml_keys_do_not_collide() {
     let long = "a.".repeat(1_100);
     let text = format!("b = 1\n{long}b = 1\n{long}c = 1\n[{long}d]\nb = 1\n[{long}e]\nb = 1\n");
     assert_eq!(check(Format::Toml, &text), Ok(()));
-    let (line, _, reason) = error(Format::Toml, &format!("{text}b = 2\n"));
+    let (line, _, reason) = first_syntax_error(Format::Toml, &format!("{text}b = 2\n"));
     assert_eq!(line, 8, "{reason}");
 }
 
 #[test]
 fn toml_numbers_require_valid_digits() {
     for number in ["80x", "8_080io", "0x1g", "0b12", "1.5.2", "1e", "+"] {
-        error(Format::Toml, &format!("a = {number}\n"));
+        first_syntax_error(Format::Toml, &format!("a = {number}\n"));
     }
     for number in [
         "+80",
@@ -175,7 +175,7 @@ fn deep_nesting_does_not_overflow_stack() {
         (Format::Toml, "a.".repeat(many)),
         (Format::Xml, "<a>".repeat(many)),
     ] {
-        error(format, &text);
+        first_syntax_error(format, &text);
     }
 }
 
@@ -188,7 +188,7 @@ fn format_follows_type_or_extension() {
         (ConfigType::Text, "a", None),
         (ConfigType::Html, "a.json", None),
     ] {
-        assert_eq!(Format::of(kind, data_id), format, "{data_id}");
+        assert_eq!(Format::for_config(kind, data_id), format, "{data_id}");
     }
 }
 
@@ -202,7 +202,7 @@ fn first_matching_pattern_selects_mode() {
         mode: Mode::Warn,
         patterns: vec![rule("a*.yaml", Mode::Off), rule("*.yaml", Mode::Refuse)],
     };
-    let modes = ["ab.yaml", "b.yaml", "b.json"].map(|data_id| rules.mode_of(data_id));
+    let modes = ["ab.yaml", "b.yaml", "b.json"].map(|data_id| rules.mode_for_data_id(data_id));
     assert_eq!(modes, [Mode::Off, Mode::Refuse, Mode::Warn]);
     let text = serde_json::to_string(&rules).expect("JSON");
     assert_eq!(serde_json::from_str::<Rules>(&text).expect("rules"), rules);

@@ -16,7 +16,7 @@ const BYTES_MAX: usize = 1 << 20;
 /// Values nested more deeply are not checked: the parser uses stack space for each level.
 const DEPTH_MAX: usize = 100;
 /// Keys with more parts are not checked for duplicates, so that a megabyte of key parts is processed quickly.
-const PARTS_MAX: usize = 1_000;
+const KEY_PARTS_MAX: usize = 1_000;
 
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     if text.len() > BYTES_MAX {
@@ -36,16 +36,16 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         None => Ok(()),
         Some(error) => {
             let span = error.unexpected().or(error.context());
-            Err(PositionedError::at(
+            Err(PositionedError::at_byte_offset(
                 text,
                 span.map_or(0, |span| span.start()),
-                reason(&error),
+                error_reason(&error),
             ))
         }
     }
 }
 
-fn reason(error: &ParseError) -> String {
+fn error_reason(error: &ParseError) -> String {
     let expected = error.expected().unwrap_or_default().iter().map(|one| match one {
         Expected::Literal("\n") => "a newline".to_owned(),
         Expected::Literal(text) => format!("`{text}`"),
@@ -84,7 +84,7 @@ struct Tables<'s> {
     around: Vec<Option<usize>>,
     /// The key that is being read, with its parts.
     path: Vec<(Cow<'s, str>, Span)>,
-    /// Whether that key has more than [`PARTS_MAX`] parts.
+    /// Whether that key has more than [`KEY_PARTS_MAX`] parts.
     is_long: bool,
 }
 
@@ -104,7 +104,7 @@ impl<'s> Tables<'s> {
         }
     }
 
-    fn text(&self, span: Span) -> &'s str {
+    fn span_text(&self, span: Span) -> &'s str {
         let text = self.source.input().get(span.start()..span.end());
         text.unwrap_or_default()
     }
@@ -114,7 +114,7 @@ impl<'s> Tables<'s> {
         self.is_long = false;
     }
 
-    fn add(&mut self, node: Node) -> usize {
+    fn add_node(&mut self, node: Node) -> usize {
         self.nodes.push(node);
         self.nodes.len() - 1
     }
@@ -123,7 +123,7 @@ impl<'s> Tables<'s> {
         self.nodes.get(number).copied().unwrap_or(Node::Value)
     }
 
-    fn set(&mut self, number: usize, node: Node) {
+    fn set_node(&mut self, number: usize, node: Node) {
         if let Some(place) = self.nodes.get_mut(number) {
             *place = node;
         }
@@ -131,7 +131,7 @@ impl<'s> Tables<'s> {
 
     /// Finds or creates the table that contains the last part of the key. Returns it with that part, or `None` if the
     /// key is too long or missing.
-    fn enter(
+    fn resolve_parent_table(
         &mut self,
         mut table: usize,
         is_header: bool,
@@ -148,7 +148,7 @@ impl<'s> Tables<'s> {
             table = match found.map(|number| (number, self.node(number))) {
                 None => {
                     let is_defined = !is_header;
-                    let new = self.add(Node::Table { is_defined });
+                    let new = self.add_node(Node::Table { is_defined });
                     self.keys.insert((table, part), new);
                     new
                 }
@@ -156,7 +156,7 @@ impl<'s> Tables<'s> {
                 Some((_, Node::Array { last })) => last,
                 Some((number, Node::Table { .. })) => {
                     if !is_header {
-                        self.set(number, Node::Table { is_defined: true });
+                        self.set_node(number, Node::Table { is_defined: true });
                     }
                     number
                 }
@@ -168,16 +168,16 @@ impl<'s> Tables<'s> {
     /// A header: `[a.b]`, or `[[a.b]]` for an array.
     fn begin_table(&mut self, is_array: bool) -> TomlResult<()> {
         let defined = Node::Table { is_defined: true };
-        let Some((parent, name, at)) = self.enter(0, true)? else {
-            self.table = self.add(defined);
+        let Some((parent, name, at)) = self.resolve_parent_table(0, true)? else {
+            self.table = self.add_node(defined);
             return Ok(());
         };
         let found = self.keys.get(&(parent, name.clone())).copied();
         self.table = match (found.map(|number| (number, self.node(number))), is_array) {
             (None, _) => {
-                let table = self.add(defined);
+                let table = self.add_node(defined);
                 let named = if is_array {
-                    self.add(Node::Array { last: table })
+                    self.add_node(Node::Array { last: table })
                 } else {
                     table
                 };
@@ -185,12 +185,12 @@ impl<'s> Tables<'s> {
                 table
             }
             (Some((number, Node::Array { .. })), true) => {
-                let last = self.add(defined);
-                self.set(number, Node::Array { last });
+                let last = self.add_node(defined);
+                self.set_node(number, Node::Array { last });
                 last
             }
             (Some((number, Node::Table { is_defined: false })), false) => {
-                self.set(number, defined);
+                self.set_node(number, defined);
                 number
             }
             _ => return Err(parse_error("duplicate key", at)),
@@ -200,10 +200,10 @@ impl<'s> Tables<'s> {
 
     fn begin_value(&mut self) -> TomlResult<()> {
         let table = self.around.last().copied().flatten().unwrap_or(self.table);
-        let Some((parent, name, at)) = self.enter(table, false)? else {
+        let Some((parent, name, at)) = self.resolve_parent_table(table, false)? else {
             return Ok(());
         };
-        let value = self.add(Node::Value);
+        let value = self.add_node(Node::Value);
         match self.keys.insert((parent, name), value) {
             None => Ok(()),
             Some(_) => Err(parse_error("duplicate key", at)),
@@ -215,7 +215,7 @@ fn parse_error(why: &'static str, at: Span) -> ParseError {
     ParseError::new(why).with_unexpected(at)
 }
 
-fn report(done: TomlResult<()>, errors: &mut dyn ErrorSink) {
+fn report_error(done: TomlResult<()>, errors: &mut dyn ErrorSink) {
     if let Err(error) = done {
         errors.report_error(error);
     }
@@ -227,7 +227,7 @@ impl EventReceiver for Tables<'_> {
     }
 
     fn std_table_close(&mut self, _: Span, errors: &mut dyn ErrorSink) {
-        report(self.begin_table(false), errors);
+        report_error(self.begin_table(false), errors);
     }
 
     fn array_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) {
@@ -235,11 +235,11 @@ impl EventReceiver for Tables<'_> {
     }
 
     fn array_table_close(&mut self, _: Span, errors: &mut dyn ErrorSink) {
-        report(self.begin_table(true), errors);
+        report_error(self.begin_table(true), errors);
     }
 
     fn inline_table_open(&mut self, _: Span, _: &mut dyn ErrorSink) -> bool {
-        let table = self.add(Node::Table { is_defined: true });
+        let table = self.add_node(Node::Table { is_defined: true });
         self.around.push(Some(table));
         self.around.len() <= DEPTH_MAX
     }
@@ -261,11 +261,11 @@ impl EventReceiver for Tables<'_> {
         if self.has_failed.get() || self.is_long {
             return;
         }
-        if self.path.len() == PARTS_MAX {
+        if self.path.len() == KEY_PARTS_MAX {
             self.is_long = true;
             return;
         }
-        let text = self.text(span);
+        let text = self.span_text(span);
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-';
         let mut key = Cow::Borrowed("");
         if encoding.is_none() && !text.is_empty() && text.bytes().all(is_plain) {
@@ -278,7 +278,7 @@ impl EventReceiver for Tables<'_> {
     }
 
     fn key_val_sep(&mut self, _: Span, errors: &mut dyn ErrorSink) {
-        report(self.begin_value(), errors);
+        report_error(self.begin_value(), errors);
     }
 
     fn scalar(&mut self, span: Span, encoding: Option<Encoding>, errors: &mut dyn ErrorSink) {
@@ -286,7 +286,7 @@ impl EventReceiver for Tables<'_> {
             return;
         }
         let mut value = Cow::Borrowed("");
-        let raw = Raw::new_unchecked(self.text(span), encoding, span);
+        let raw = Raw::new_unchecked(self.span_text(span), encoding, span);
         let is_wrong = match raw.decode_scalar(&mut value, errors) {
             ScalarKind::DateTime => !is_date_time(&value),
             ScalarKind::Float => value.parse::<f64>().is_err(),

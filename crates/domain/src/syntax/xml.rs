@@ -13,7 +13,7 @@ const NODES_MAX: u32 = 1_000_000;
 
 /// Placeholder for a colon during the check. Java parsers are not namespace-aware by default: they treat a colon as an
 /// ordinary name character, as this character is.
-const COLON: char = '\u{2d0}';
+const COLON_PLACEHOLDER: char = '\u{2d0}';
 
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     let options = ParsingOptions {
@@ -21,11 +21,11 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         nodes_limit: NODES_MAX,
         ..ParsingOptions::default()
     };
-    let plain = simplified(text).replace(':', COLON.encode_utf8(&mut [0; 2]));
+    let plain = blank_ignored_ranges(text).replace(':', COLON_PLACEHOLDER.encode_utf8(&mut [0; 2]));
     match Document::parse_with_options(&plain, options) {
         Err(error) if !is_tolerated_by_applications(&error, text) => {
             let at = error.pos();
-            let whole = error.to_string().replace(COLON, ":");
+            let whole = error.to_string().replace(COLON_PLACEHOLDER, ":");
             let why = whole.rsplit_once(" at ").map_or(&*whole, |(why, _)| why);
             Err(PositionedError {
                 line: at.row.try_into().unwrap_or(usize::MAX),
@@ -39,7 +39,7 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
 
 /// Blanks out the parts for which this parser is stricter than others: the declaration `<?xml …?>`, and everything in a
 /// document type definition except its entities.
-fn simplified(text: &str) -> Cow<'_, str> {
+fn blank_ignored_ranges(text: &str) -> Cow<'_, str> {
     let ranges = ignored_ranges(text);
     if ranges.is_empty() {
         return Cow::Borrowed(text);
@@ -63,10 +63,10 @@ fn ignored_ranges(text: &str) -> Vec<Range<usize>> {
         .strip_prefix("<?xml")
         .is_some_and(|rest| rest.starts_with([' ', '\t', '\r', '\n']));
     if begins {
-        found.extend(prolog.take("?>"));
+        found.extend(prolog.consume_through_delimiter("?>"));
     }
     while prolog.skip_comment() {}
-    if !prolog.rest().starts_with("<!DOCTYPE") || prolog.take_until(&['[', '>']) != Some('[') {
+    if !prolog.rest().starts_with("<!DOCTYPE") || prolog.consume_through_any_char(&['[', '>']) != Some('[') {
         return found;
     }
     loop {
@@ -76,12 +76,12 @@ fn ignored_ranges(text: &str) -> Vec<Range<usize>> {
             .iter()
             .any(|begin| rest.starts_with(begin));
         let taken = if is_declaration {
-            prolog.take(">")
+            prolog.consume_through_delimiter(">")
         } else if rest.starts_with('%') {
-            prolog.take(";")
+            prolog.consume_through_delimiter(";")
         } else if rest.starts_with("<!ENTITY") {
             // This part is kept for the parser.
-            match prolog.take(">") {
+            match prolog.consume_through_delimiter(">") {
                 Some(_) => continue,
                 None => None,
             }
@@ -122,18 +122,19 @@ impl<'a> Prolog<'a> {
     }
 
     /// Advances past the next unquoted `end`. Returns the skipped range.
-    fn take(&mut self, end: &str) -> Option<Range<usize>> {
+    fn consume_through_delimiter(&mut self, end: &str) -> Option<Range<usize>> {
         let (begin, rest) = (self.at, self.rest());
-        let length = unquoted(rest).find(|at| rest.get(*at..).is_some_and(|rest| rest.starts_with(end)))?;
+        let length =
+            unquoted_positions(rest).find(|at| rest.get(*at..).is_some_and(|rest| rest.starts_with(end)))?;
         self.at += length + end.len();
         Some(begin..self.at)
     }
 
     /// Advances past the next unquoted occurrence of one of these characters, and returns it.
-    fn take_until(&mut self, ends: &[char]) -> Option<char> {
+    fn consume_through_any_char(&mut self, ends: &[char]) -> Option<char> {
         let rest = self.rest();
         let char_at = |at: usize| rest.get(at..).and_then(|rest| rest.chars().next());
-        let (at, found) = unquoted(rest)
+        let (at, found) = unquoted_positions(rest)
             .filter_map(|at| Some((at, char_at(at)?)))
             .find(|(_, found)| ends.contains(found))?;
         self.at += at + found.len_utf8();
@@ -142,7 +143,7 @@ impl<'a> Prolog<'a> {
 }
 
 /// The positions of all bytes that are not between quotes.
-fn unquoted(text: &str) -> impl Iterator<Item = usize> {
+fn unquoted_positions(text: &str) -> impl Iterator<Item = usize> {
     let mut open = None;
     text.bytes().enumerate().filter_map(move |(at, byte)| match open {
         Some(quote) => {

@@ -33,7 +33,7 @@ impl SourcePosition {
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {
     if let Some((at, found)) = text.char_indices().find(|(_, found)| !is_printable(*found)) {
         let code = u32::from(found);
-        return Err(PositionedError::at(
+        return Err(PositionedError::at_byte_offset(
             text,
             at,
             format!("the character U+{code:04X} is not allowed"),

@@ -48,9 +48,9 @@ fn memory_cgroup(line: &str) -> Option<(&'static str, &str, &'static str)> {
 mod tests {
     use super::*;
 
-    const MACHINE: (&str, &str) = ("/proc/meminfo", "MemTotal:       8000 kB\nMemFree: 1 kB\n");
+    const MEMINFO_FIXTURE: (&str, &str) = ("/proc/meminfo", "MemTotal:       8000 kB\nMemFree: 1 kB\n");
 
-    fn limit_with(files: &[(&str, &str)]) -> Option<u64> {
+    fn limit_from_files(files: &[(&str, &str)]) -> Option<u64> {
         lowest_limit(|path| {
             let found = files.iter().find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned())
@@ -59,8 +59,8 @@ mod tests {
 
     #[test]
     fn lowest_ancestor_cgroup_limit_applies() {
-        let limit = limit_with(&[
-            MACHINE,
+        let limit = limit_from_files(&[
+            MEMINFO_FIXTURE,
             ("/proc/self/cgroup", "0::/system.slice/rnacos.service\n"),
             ("/sys/fs/cgroup/system.slice/rnacos.service/memory.max", "max\n"),
             ("/sys/fs/cgroup/system.slice/memory.max", "4096\n"),
@@ -71,8 +71,8 @@ mod tests {
 
     #[test]
     fn container_cgroup_is_mounted_at_root() {
-        let limit = limit_with(&[
-            MACHINE,
+        let limit = limit_from_files(&[
+            MEMINFO_FIXTURE,
             (
                 "/proc/self/cgroup",
                 "5:cpu,cpuacct:/\n4:memory:/docker/a1\n0::/\n",
@@ -84,8 +84,8 @@ mod tests {
 
     #[test]
     fn physical_memory_applies_without_cgroup_limit() {
-        let limit = limit_with(&[
-            MACHINE,
+        let limit = limit_from_files(&[
+            MEMINFO_FIXTURE,
             ("/proc/self/cgroup", "4:memory:/\n"),
             (
                 "/sys/fs/cgroup/memory/memory.limit_in_bytes",
@@ -93,6 +93,6 @@ mod tests {
             ),
         ]);
         assert_eq!(limit, Some(8_192_000));
-        assert_eq!(limit_with(&[]), None);
+        assert_eq!(limit_from_files(&[]), None);
     }
 }

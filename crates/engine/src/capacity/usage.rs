@@ -28,7 +28,7 @@ impl LimitUsage {
     /// Listeners and subscriptions.
     pub const LISTENERS: &str = "listeners";
     /// Cached instance list responses. At this limit the oldest are evicted, which is normal.
-    pub const ANSWERS: &str = "answers";
+    pub const RESPONSE_CACHE: &str = "answers";
 
     /// Creates the usage of the limit named `of`.
     pub fn new(of: &str, used: usize, max: usize) -> LimitUsage {
@@ -46,12 +46,13 @@ impl LimitUsage {
 
     /// Returns a notice for operators if usage is close to the limit. The notice contains no amounts, so that it is
     /// logged only once.
-    pub fn notice(&self) -> Option<String> {
+    pub fn near_limit_notice(&self) -> Option<String> {
         let sentence = format!(
             "over 80 % of the capacity for {} is in use: see docs/operations/capacity.md",
             self.of
         );
-        (self.of != LimitUsage::ANSWERS && self.fraction_used() > WARNING_THRESHOLD).then_some(sentence)
+        (self.of != LimitUsage::RESPONSE_CACHE && self.fraction_used() > WARNING_THRESHOLD)
+            .then_some(sentence)
     }
 }
 
@@ -83,7 +84,7 @@ pub fn lost_node_notice(members: &[(u64, &[LimitUsage])]) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn notice_of(connections: &[(usize, usize)]) -> Option<String> {
+    fn lost_node_notice_for_connections(connections: &[(usize, usize)]) -> Option<String> {
         let share = |(used, max): &(usize, usize)| [LimitUsage::new(LimitUsage::CONNECTIONS, *used, *max)];
         let shares: Vec<[LimitUsage; 1]> = connections.iter().map(share).collect();
         let members: Vec<(u64, &[LimitUsage])> = (1..).zip(shares.iter().map(|shares| &shares[..])).collect();
@@ -92,25 +93,35 @@ mod tests {
 
     #[test]
     fn nearly_reached_limit_is_reported() {
-        assert_eq!(LimitUsage::new(LimitUsage::REGISTRY, 80, 100).notice(), None);
-        let notice = LimitUsage::new(LimitUsage::REGISTRY, 81, 100).notice();
+        assert_eq!(
+            LimitUsage::new(LimitUsage::REGISTRY, 80, 100).near_limit_notice(),
+            None
+        );
+        let notice = LimitUsage::new(LimitUsage::REGISTRY, 81, 100).near_limit_notice();
         assert!(notice.is_some_and(|sentence| sentence.contains("for registry")));
-        assert_eq!(LimitUsage::new(LimitUsage::ANSWERS, 100, 100).notice(), None);
+        assert_eq!(
+            LimitUsage::new(LimitUsage::RESPONSE_CACHE, 100, 100).near_limit_notice(),
+            None
+        );
         assert_eq!(LimitUsage::new(LimitUsage::MEMORY, 300, 100).fraction_used(), 1.0);
     }
 
     #[test]
     fn remaining_nodes_must_absorb_clients_of_any_node() {
-        assert_eq!(notice_of(&[(60, 100), (70, 100), (70, 100)]), None);
-        let equal = notice_of(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
+        assert_eq!(
+            lost_node_notice_for_connections(&[(60, 100), (70, 100), (70, 100)]),
+            None
+        );
+        let equal = lost_node_notice_for_connections(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
         assert!(
             equal.starts_with(
                 "if node 2 fails, the other nodes do not have enough capacity for its connections"
             )
         );
-        let unequal = notice_of(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
+        let unequal =
+            lost_node_notice_for_connections(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
         assert!(unequal.starts_with("if node 3 fails"), "{unequal}");
-        assert_eq!(notice_of(&[(99, 100)]), None);
+        assert_eq!(lost_node_notice_for_connections(&[(99, 100)]), None);
     }
 
     #[test]

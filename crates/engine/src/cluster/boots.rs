@@ -43,7 +43,7 @@ pub struct BootRecord {
 }
 
 impl BootRecord {
-    fn of(identity: &Identity) -> BootRecord {
+    fn from_identity(identity: &Identity) -> BootRecord {
         BootRecord {
             node: identity.node_id,
             incarnation: identity.incarnation,
@@ -103,14 +103,14 @@ impl KnownBoots {
     }
 
     /// Boot number and process number of a member's newest boot.
-    pub(super) fn newest(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
+    pub(super) fn newest_boot(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
         let known = self.lock();
         let start = known.get(&(node, incarnation))?.start;
         Some((start.boot, start.process))
     }
 
     /// Subscribes to changes of [`KnownBoots::list`].
-    pub fn changes(&self) -> watch::Receiver<u64> {
+    pub fn subscribe_to_changes(&self) -> watch::Receiver<u64> {
         self.0.changes.subscribe()
     }
 
@@ -121,7 +121,7 @@ impl KnownBoots {
         visit: &Arc<InboundConnection>,
         caller: &Identity,
     ) -> Result<(), HandshakeRejection> {
-        let start = BootRecord::of(caller);
+        let start = BootRecord::from_identity(caller);
         let Some(other) = self.conflicting_process(start) else {
             self.record(visit, caller);
             return Ok(());
@@ -166,7 +166,7 @@ impl KnownBoots {
     }
 
     fn record(&self, visit: &Arc<InboundConnection>, caller: &Identity) {
-        let start = BootRecord::of(caller);
+        let start = BootRecord::from_identity(caller);
         let key = (start.node, start.incarnation);
         let mut all = self.lock();
         if all.len() >= KNOWN_BOOTS_MAX && !all.contains_key(&key) {
@@ -212,7 +212,7 @@ impl KnownBoots {
 }
 
 /// The operator warning about a rejected caller. `None` unless the caller was rejected because of a boot conflict.
-pub fn warning(caller: &PeerIdentity, refused: &HandshakeRejection) -> Option<String> {
+pub fn boot_conflict_warning(caller: &PeerIdentity, refused: &HandshakeRejection) -> Option<String> {
     let (node, boot, from) = (caller.identity.node_id, caller.identity.boot, caller.remote.ip());
     match refused {
         HandshakeRejection::Twice {

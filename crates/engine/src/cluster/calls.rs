@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use prost::Message as _;
 use raft::{
-    Boot, Change, Configuration, Conflict, EntryId, Index, Member, NodeId, PeerStatus, Refusal, RoleKind,
-    Space, Status, Term,
+    Boot, Change, Configuration, Conflict, DiskSpaceLevel, EntryId, Index, Member, NodeId, PeerStatus,
+    Refusal, RoleKind, Status, Term,
 };
 use storage::ClusterId;
 
 use storage::recover::QuarantinedLog;
 
 use super::divergence::Divergence;
-use super::identity::{CallerKind, Identity, cluster_id, cluster_id_bytes};
+use super::identity::{CallerKind, Identity, cluster_id_bytes, cluster_id_from_bytes};
 use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
@@ -41,7 +41,7 @@ pub enum Call {
 impl Call {
     /// Returns whether a caller of this kind may make the call. A joining node may only request the node's identity and
     /// join. An operator command may make any call except joins and service-layer queries.
-    pub fn is_allowed_for(&self, kind: CallerKind) -> bool {
+    pub fn is_allowed_for_caller(&self, kind: CallerKind) -> bool {
         match kind {
             CallerKind::Member => true,
             CallerKind::Joiner => matches!(self, Call::Join(_) | Call::WhoAreYou),
@@ -93,7 +93,7 @@ pub struct StatusReport {
     /// Status of the node's raft core.
     pub status: Status,
     /// Free space on the node's data volume.
-    pub space: Space,
+    pub space: DiskSpaceLevel,
     /// The error with which the node's log failed. Such a node accepts no writes and is about to stop.
     pub failure: Option<String>,
     /// Problems that the node has detected, as messages for the operator.
@@ -142,7 +142,7 @@ pub enum CallRejectionReason {
 
 impl CallReply {
     /// Creates a [`CallReply::Refused`].
-    pub fn rejected(why: CallRejectionReason, sentence: impl Into<String>) -> CallReply {
+    pub fn rejection(why: CallRejectionReason, sentence: impl Into<String>) -> CallReply {
         CallReply::Refused(CallRejection {
             why,
             sentence: sentence.into(),
@@ -218,13 +218,13 @@ impl CallReply {
         Ok(match reply.body.ok_or(CallDecodeError::Unknown)? {
             pb::call_reply::Body::Done(done) => CallReply::Done(MembershipChange {
                 at: done.at.map(|at| entry_id_from_proto(Some(at))),
-                cluster_id: cluster_id(&done.cluster_id).ok_or(Malformed)?,
-                configuration: membership(done.configuration)?,
+                cluster_id: cluster_id_from_bytes(&done.cluster_id).ok_or(Malformed)?,
+                configuration: membership_from_proto(done.configuration)?,
             }),
             pb::call_reply::Body::Status(status) => CallReply::Status(Box::new(status_from_proto(status)?)),
             pb::call_reply::Body::Presence(presence) => CallReply::Presence(NodePresence {
-                identity: identity(presence.identity)?,
-                configuration: membership(presence.configuration)?,
+                identity: identity_from_proto(presence.identity)?,
+                configuration: membership_from_proto(presence.configuration)?,
             }),
             pb::call_reply::Body::Told(answer) => CallReply::Answer(answer),
             pb::call_reply::Body::Refused(refused) => CallReply::Refused(rejection_from_proto(refused)?),
@@ -232,13 +232,13 @@ impl CallReply {
     }
 }
 
-fn identity(identity: Option<pb::Identity>) -> Result<Identity, CallDecodeError> {
+fn identity_from_proto(identity: Option<pb::Identity>) -> Result<Identity, CallDecodeError> {
     identity
         .and_then(Identity::from_proto)
         .ok_or(CallDecodeError::Malformed)
 }
 
-fn membership(configuration: Option<pb::Configuration>) -> Result<Configuration, CallDecodeError> {
+fn membership_from_proto(configuration: Option<pb::Configuration>) -> Result<Configuration, CallDecodeError> {
     configuration_from_proto(configuration.unwrap_or_default()).ok_or(CallDecodeError::Malformed)
 }
 
@@ -352,7 +352,7 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
 }
 
 fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError> {
-    let identity = identity(status.identity)?;
+    let identity = identity_from_proto(status.identity)?;
     let space = space_from_number(status.space).ok_or(CallDecodeError::Unknown)?;
     let divergences = status.divergences.iter().map(Divergence::from_proto).collect();
     let core = Status {
@@ -371,7 +371,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
             leader_term: Term(conflict.leader_term),
             leader: NodeId(conflict.leader),
         }),
-        configuration: membership(status.configuration)?,
+        configuration: membership_from_proto(status.configuration)?,
         uncommitted_bytes: status.uncommitted_bytes as usize,
         peers: status
             .peers

@@ -76,7 +76,7 @@ impl PeerClient {
     /// # Cancel safety
     /// If the future is dropped, the call may still be executed.
     pub async fn call(&mut self, call: &Call, within: Duration) -> Result<CallReply, CallError> {
-        let exchange = exchange(self.send.clone(), Bytes::from(call.encode()));
+        let exchange = send_call_and_read_reply(self.send.clone(), Bytes::from(call.encode()));
         tokio::pin!(exchange);
         let work = async {
             let finished = tokio::select! {
@@ -99,7 +99,7 @@ impl PeerClient {
     }
 }
 
-async fn exchange(send: SendRequest<Bytes>, call: Bytes) -> Result<Bytes, StreamError> {
+async fn send_call_and_read_reply(send: SendRequest<Bytes>, call: Bytes) -> Result<Bytes, StreamError> {
     let (_send, response, mut stream) = open_stream(send, CALL_PATH).await?;
     send_all(&mut stream, call, true).await?;
     let response = response.await?;

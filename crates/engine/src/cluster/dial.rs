@@ -20,7 +20,7 @@ use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT, WINDOW_BYTES};
 use super::peer_stream::PeerStream;
 use super::rejection::HandshakeRejection;
-use super::server::{HANDSHAKE_PATH, IsLocal, is_loopback};
+use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
 use super::stream::{StreamError, next_frame, send_all};
 use super::token::ClusterToken;
 use crate::tls::peer::Connector;
@@ -36,7 +36,7 @@ pub struct Credentials {
     pub identity: Identity,
     /// Processes that this node has seen running as other nodes, see [`KnownBoots`].
     pub(super) starts: KnownBoots,
-    is_local: IsLocal,
+    is_local: LocalAddressCheck,
 }
 
 impl Credentials {
@@ -53,14 +53,14 @@ impl Credentials {
 
     /// Adds the known boots, so that the handshake can report to a called node its newest boot seen so far.
     #[must_use]
-    pub fn with_starts(mut self, starts: KnownBoots) -> Credentials {
+    pub fn with_known_boots(mut self, starts: KnownBoots) -> Credentials {
         self.starts = starts;
         self
     }
 
     /// Overrides the check for local addresses. For tests, in which all addresses are local.
     #[must_use]
-    pub fn with_is_local(mut self, is_local: IsLocal) -> Credentials {
+    pub fn with_local_address_check(mut self, is_local: LocalAddressCheck) -> Credentials {
         self.is_local = is_local;
         self
     }
@@ -227,7 +227,7 @@ async fn dial_with_tokens(
     let mut refused = None;
     for place in credentials.token.secret_order(address) {
         let token = credentials.token.with_only_secret(place);
-        match dial_over(address, tls, credentials, token, target).await {
+        match dial_and_authenticate(address, tls, credentials, token, target).await {
             Err(error) if is_token_rejected(&error) => {
                 // Keep the first rejection: it is for the token that the operator expects to be used.
                 refused.get_or_insert(error);
@@ -264,7 +264,7 @@ fn is_tls_protocol_error(error: &io::Error) -> bool {
     error.is_some_and(|error| !matches!(error, rustls::Error::InvalidMessage(_)))
 }
 
-async fn dial_over(
+async fn dial_and_authenticate(
     address: &str,
     tls: Option<&Connector>,
     credentials: &Credentials,
@@ -452,8 +452,8 @@ async fn run_client_handshake(
     let (hello, caller) = ClientHandshake::respond(token, challenge, *kind, identity, target);
     send_all(&mut stream, hello.to_bytes(), true).await?;
     let frame = next_frame(&mut body, &mut buffer).await?;
-    let (version, door) = caller.verify(frame).map_err(ClientHandshakeError::Handshake)?;
-    Ok((send, version, door))
+    let (version, server) = caller.verify(frame).map_err(ClientHandshakeError::Handshake)?;
+    Ok((send, version, server))
 }
 
 /// Returns whether the path exists on the peer. A server without a peer port responds to unknown paths as gRPC does:

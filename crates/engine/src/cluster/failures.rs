@@ -6,7 +6,7 @@ use std::sync::Mutex;
 
 use tokio::time::Instant;
 
-use super::limits::{FAILURE_LOG_INTERVAL, SOURCES_MAX};
+use super::limits::{FAILURE_LOG_INTERVAL, FAILURE_LOG_SOURCES_MAX};
 
 /// Sources that failed recently. The key `None` represents all sources beyond the limit.
 #[derive(Debug)]
@@ -31,9 +31,9 @@ impl<K: Eq + Hash> FailureLogLimiter<K> {
     pub fn record(&self, source: K, now: Instant) -> Option<Option<u64>> {
         let mut sources = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         let mut key = Some(source);
-        if sources.len() >= SOURCES_MAX && !sources.contains_key(&key) {
+        if sources.len() >= FAILURE_LOG_SOURCES_MAX && !sources.contains_key(&key) {
             sources.retain(|_, seen| now < seen.logged + FAILURE_LOG_INTERVAL);
-            if sources.len() >= SOURCES_MAX {
+            if sources.len() >= FAILURE_LOG_SOURCES_MAX {
                 key = None;
             }
         }
@@ -71,7 +71,7 @@ mod tests {
             .filter(|source| failures.record(*source, clock::now()).is_some())
             .count();
         assert_eq!(
-            others, SOURCES_MAX,
+            others, FAILURE_LOG_SOURCES_MAX,
             "one line each, and one for all that are too many"
         );
         tokio::time::advance(FAILURE_LOG_INTERVAL).await;

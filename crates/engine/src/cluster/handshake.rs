@@ -34,10 +34,10 @@ use super::rejection::HandshakeRejection;
 use super::token::{ClusterToken, Nonce, Proof, fresh_nonce};
 use proto::cluster as pb;
 
-const CHALLENGE: u8 = 1;
-const HELLO: u8 = 2;
-const ANSWER: u8 = 3;
-const REFUSED: u8 = 4;
+const CHALLENGE_FRAME_TYPE: u8 = 1;
+const HELLO_FRAME_TYPE: u8 = 2;
+const RESPONSE_FRAME_TYPE: u8 = 3;
+const REJECTION_FRAME_TYPE: u8 = 4;
 /// Size of the frame header: type and length.
 const HEADER_BYTES: usize = 5;
 
@@ -66,7 +66,7 @@ impl Frame {
         };
         let [tag, length @ ..] = *head;
         let length = u32::from_be_bytes(length) as usize;
-        if length > HANDSHAKE_BYTES_MAX || !(CHALLENGE..=REFUSED).contains(&tag) {
+        if length > HANDSHAKE_BYTES_MAX || !(CHALLENGE_FRAME_TYPE..=REJECTION_FRAME_TYPE).contains(&tag) {
             return Err(BadFrame);
         }
         if buffer.len() < HEADER_BYTES + length {
@@ -82,9 +82,9 @@ impl Frame {
     fn parse(tag: u8, body: &Bytes) -> Option<Frame> {
         let proved = || Some((*body.first_chunk::<32>()?, body.slice(32..)));
         Some(match tag {
-            CHALLENGE => Frame::Challenge(body.as_ref().try_into().ok()?),
-            HELLO => proved().map(|(proof, bytes)| Frame::Hello(proof, bytes))?,
-            ANSWER => proved().map(|(proof, bytes)| Frame::Answer(proof, bytes))?,
+            CHALLENGE_FRAME_TYPE => Frame::Challenge(body.as_ref().try_into().ok()?),
+            HELLO_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Hello(proof, bytes))?,
+            RESPONSE_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Answer(proof, bytes))?,
             _ => match body.as_ref() {
                 [number] => Frame::Refused(HandshakeRejection::from_unauthenticated_code(*number)),
                 _ => return None,
@@ -94,15 +94,19 @@ impl Frame {
 
     pub(super) fn to_bytes(&self) -> Bytes {
         match self {
-            Frame::Challenge(nonce) => frame(CHALLENGE, nonce, &[]),
-            Frame::Hello(proof, hello) => frame(HELLO, proof, hello),
-            Frame::Answer(proof, answer) => frame(ANSWER, proof, answer),
-            Frame::Refused(refused) => frame(REFUSED, &[refused.unauthenticated_code().unwrap_or(0)], &[]),
+            Frame::Challenge(nonce) => encode_frame(CHALLENGE_FRAME_TYPE, nonce, &[]),
+            Frame::Hello(proof, hello) => encode_frame(HELLO_FRAME_TYPE, proof, hello),
+            Frame::Answer(proof, answer) => encode_frame(RESPONSE_FRAME_TYPE, proof, answer),
+            Frame::Refused(refused) => encode_frame(
+                REJECTION_FRAME_TYPE,
+                &[refused.unauthenticated_code().unwrap_or(0)],
+                &[],
+            ),
         }
     }
 }
 
-fn frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
+fn encode_frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
     let length = first.len() + second.len();
     let mut out = BytesMut::with_capacity(HEADER_BYTES + length);
     out.put_u8(tag);
@@ -130,7 +134,7 @@ pub(super) struct HandshakeResult {
 /// Checks a hello. The proof is verified before any byte of `hello` is parsed.
 pub(super) fn verify(
     token: &ClusterToken,
-    door: &Identity,
+    server: &Identity,
     challenge: &Nonce,
     proof: &Proof,
     hello: &Bytes,
@@ -144,9 +148,9 @@ pub(super) fn verify(
     let (Some(kind), true) = (parsed.kind, parsed.has_nonce) else {
         return unauthenticated_rejection(HandshakeRejection::Malformed);
     };
-    let result = admit(kind, &parsed, door);
+    let result = check_caller_identity(kind, &parsed, server);
     HandshakeResult {
-        reply: respond(&token.with_only_secret(secret), door, challenge, hello, &result),
+        reply: respond(&token.with_only_secret(secret), server, challenge, hello, &result),
         caller: Some((kind, parsed.caller, parsed.target)),
         secret,
         result,
@@ -156,7 +160,7 @@ pub(super) fn verify(
 /// Creates the response to an authenticated caller. `token` contains only the secret that the caller has proved.
 pub(super) fn respond(
     token: &ClusterToken,
-    door: &Identity,
+    server: &Identity,
     challenge: &Nonce,
     hello: &Bytes,
     result: &Result<u32, HandshakeRejection>,
@@ -164,9 +168,9 @@ pub(super) fn respond(
     let body = match result {
         Ok(version) => pb::answer::Body::Welcome(pb::Welcome {
             version: *version,
-            door: Some(door.to_proto()),
+            door: Some(server.to_proto()),
         }),
-        Err(refused) => pb::answer::Body::Refused(refused.to_proto(door)),
+        Err(refused) => pb::answer::Body::Refused(refused.to_proto(server)),
     };
     let answer = Bytes::from(pb::Answer { body: Some(body) }.encode_to_vec());
     let proof = token.server_proof(challenge, hello, &answer);
@@ -204,17 +208,21 @@ fn diagnose_invalid_proof(
 
 /// Accepts a caller only if both sides agree on each other's identity. A mismatch occurs when an address was reused, a
 /// data directory was restored elsewhere, or a node has lost its data.
-fn admit(kind: CallerKind, hello: &Hello, door: &Identity) -> Result<u32, HandshakeRejection> {
+fn check_caller_identity(
+    kind: CallerKind,
+    hello: &Hello,
+    server: &Identity,
+) -> Result<u32, HandshakeRejection> {
     if hello.version < VERSION_MIN {
         return Err(HandshakeRejection::Version {
             min: VERSION_MIN,
             max: VERSION,
         });
     }
-    let Some(ours) = door.cluster_id else {
+    let Some(ours) = server.cluster_id else {
         return Err(HandshakeRejection::NotFormed {
-            node: door.node_id,
-            incarnation: door.incarnation,
+            node: server.node_id,
+            incarnation: server.incarnation,
         });
     };
     let theirs = match kind {
@@ -226,34 +234,34 @@ fn admit(kind: CallerKind, hello: &Hello, door: &Identity) -> Result<u32, Handsh
     };
     let meant = hello.target.cluster_id.unwrap_or(ours);
     if theirs != Some(ours) || meant != ours {
-        return Err(HandshakeRejection::for_cluster(
+        return Err(HandshakeRejection::for_cluster_mismatch(
             theirs.filter(|theirs| *theirs != ours).or(Some(meant)),
-            door,
+            server,
         ));
     }
-    check_target(&hello.target, door)?;
-    if kind == CallerKind::Member && (hello.caller.node_id == door.node_id || hello.caller.node_id.0 == 0) {
-        return Err(HandshakeRejection::SameNode(door.node_id));
+    check_target(&hello.target, server)?;
+    if kind == CallerKind::Member && (hello.caller.node_id == server.node_id || hello.caller.node_id.0 == 0) {
+        return Err(HandshakeRejection::SameNode(server.node_id));
     }
     Ok(hello.version.min(VERSION))
 }
 
 /// Checks that this node is the one the caller expects.
-fn check_target(target: &ExpectedPeer, door: &Identity) -> Result<(), HandshakeRejection> {
-    if let Some(expected) = target.node_id.filter(|expected| *expected != door.node_id) {
+fn check_target(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
+    if let Some(expected) = target.node_id.filter(|expected| *expected != server.node_id) {
         return Err(HandshakeRejection::OtherNode {
             expected,
-            found: door.node_id,
+            found: server.node_id,
         });
     }
     if let Some(expected) = target
         .incarnation
-        .filter(|expected| *expected != door.incarnation)
+        .filter(|expected| *expected != server.incarnation)
     {
         return Err(HandshakeRejection::OtherIncarnation {
-            node: door.node_id,
+            node: server.node_id,
             expected,
-            found: door.incarnation,
+            found: server.incarnation,
         });
     }
     Ok(())
@@ -346,28 +354,28 @@ impl ClientHandshake {
                 )));
             }
         };
-        let door = welcome
+        let server = welcome
             .door
             .and_then(Identity::from_proto)
             .ok_or(HandshakeError::NoDoor)?;
-        self.check_server_identity(&door)
+        self.check_server_identity(&server)
             .map_err(HandshakeError::Refused)?;
-        Ok((welcome.version, door))
+        Ok((welcome.version, server))
     }
 
-    fn check_server_identity(&self, door: &Identity) -> Result<(), HandshakeRejection> {
-        if self.target.cluster_id.is_some() && self.target.cluster_id != door.cluster_id {
+    fn check_server_identity(&self, server: &Identity) -> Result<(), HandshakeRejection> {
+        if self.target.cluster_id.is_some() && self.target.cluster_id != server.cluster_id {
             return Err(HandshakeRejection::OtherCluster {
                 ours: self.target.cluster_id,
-                theirs: door.cluster_id,
-                node: door.node_id,
+                theirs: server.cluster_id,
+                node: server.node_id,
             });
         }
-        check_target(&self.target, door)?;
-        match self.target.conflicting_boot(door) {
+        check_target(&self.target, server)?;
+        match self.target.conflicting_boot(server) {
             Some(seen) => Err(HandshakeRejection::OldCopy {
-                node: door.node_id,
-                boot: door.boot,
+                node: server.node_id,
+                boot: server.boot,
                 seen,
             }),
             None => Ok(()),

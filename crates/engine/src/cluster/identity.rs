@@ -160,7 +160,7 @@ impl Hello {
             has_nonce: hello.nonce.len() == 32,
             caller: Identity::from_proto(hello.caller?)?,
             target: ExpectedPeer {
-                cluster_id: cluster_id(&hello.target_cluster_id)?,
+                cluster_id: cluster_id_from_bytes(&hello.target_cluster_id)?,
                 node_id: (hello.target_node_id != 0).then_some(NodeId(hello.target_node_id)),
                 incarnation: (hello.target_incarnation != 0).then_some(Incarnation(hello.target_incarnation)),
                 newest: (hello.target_boot != 0).then_some((Boot(hello.target_boot), hello.target_process)),
@@ -204,13 +204,13 @@ impl Identity {
             return None;
         }
         Some(Identity {
-            cluster_id: cluster_id(&identity.cluster_id)?,
+            cluster_id: cluster_id_from_bytes(&identity.cluster_id)?,
             node_id: NodeId(identity.node_id),
             incarnation: Incarnation(identity.incarnation),
             boot: Boot(identity.boot),
             feature_level: identity.feature_level,
             address: identity.address,
-            former_cluster_id: cluster_id(&identity.former_cluster_id)?,
+            former_cluster_id: cluster_id_from_bytes(&identity.former_cluster_id)?,
             process: identity.process,
         })
     }
@@ -223,7 +223,7 @@ pub(super) fn cluster_id_bytes(id: Option<ClusterId>) -> Bytes {
 }
 
 /// Inverse of [`cluster_id_bytes`]. The outer `None` indicates a wrong length.
-pub(super) fn cluster_id(bytes: &[u8]) -> Option<Option<ClusterId>> {
+pub(super) fn cluster_id_from_bytes(bytes: &[u8]) -> Option<Option<ClusterId>> {
     if bytes.is_empty() {
         return Some(None);
     }

@@ -33,7 +33,7 @@ use super::limits::{
 use super::peer::{Peer, lock};
 use super::queue::Queue;
 use super::server::RAFT_PATH;
-use super::stream::{StreamError, capacity, next_chunk, send_all};
+use super::stream::{StreamError, next_chunk, send_all, wait_for_send_capacity};
 use super::wire;
 use crate::clock;
 
@@ -53,7 +53,7 @@ impl MessageClass {
     pub const ALL: [MessageClass; 3] = [MessageClass::Control, MessageClass::Log, MessageClass::Bulk];
 
     /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
-    pub(super) fn of(message: &Message) -> MessageClass {
+    pub(super) fn for_message(message: &Message) -> MessageClass {
         match &message.body {
             Body::Append(_) | Body::Forward(_) => MessageClass::Log,
             Body::Snapshot(_) => MessageClass::Bulk,
@@ -124,7 +124,7 @@ impl Lane {
             () = self.connection_loop(&peer) => {}
             () = self.report_losses(&peer) => {}
             () = async {
-                peer.left().await;
+                peer.wait_until_left().await;
                 sleep(LEAVE_DRAIN_TIMEOUT).await;
             } => {}
         }
@@ -137,7 +137,7 @@ impl Lane {
     async fn report_losses(&self, peer: &Peer) {
         loop {
             self.queue.wait_for_loss().await;
-            peer.service().unreachable(peer.id());
+            peer.service().on_peer_unreachable(peer.id());
             sleep(LOSS_REPORT_INTERVAL).await;
         }
     }
@@ -145,7 +145,7 @@ impl Lane {
     async fn connection_loop(&self, peer: &Peer) {
         let mut failures = 0;
         loop {
-            if !self.is_eager(peer) {
+            if !self.stays_connected_when_idle(peer) {
                 // A failed connection attempt closes the queue. An on-demand lane retries on the next message, so the
                 // queue must accept that message.
                 self.queue.open();
@@ -153,12 +153,19 @@ impl Lane {
             tokio::select! {
                 biased;
                 () = self.queue.wait_non_empty() => {}
-                () = std::future::ready(()), if self.is_eager(peer) && !peer.has_left() => {}
-                () = peer.left() => return,
+                () = std::future::ready(()), if self.stays_connected_when_idle(peer) && !peer.has_left() => {}
+                () = peer.wait_until_left() => return,
             }
             let started = clock::now();
             let (renewal, calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
-            match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_TIMEOUT).await {
+            match dial(
+                &peer.address(),
+                peer.credentials(),
+                peer.expected_identity(),
+                DIAL_TIMEOUT,
+            )
+            .await
+            {
                 Err(error) => {
                     failures += 1;
                     self.queue.drop_all(false);
@@ -189,8 +196,8 @@ impl Lane {
 
     /// Returns whether the lane stays connected while idle. This applies to the latency-critical lanes of members. All
     /// other lanes connect on demand.
-    fn is_eager(&self, peer: &Peer) -> bool {
-        self.class != MessageClass::Bulk && !peer.is_guest()
+    fn stays_connected_when_idle(&self, peer: &Peer) -> bool {
+        self.class != MessageClass::Bulk && !peer.is_non_member()
     }
 
     /// Returns true if the lane ended without an error.
@@ -289,7 +296,7 @@ impl Lane {
                 return Ok(());
             }
             // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
-            capacity(stream, CHUNK_BYTES).await?;
+            wait_for_send_capacity(stream, CHUNK_BYTES).await?;
             self.queue.take(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
             self.encode(peer, &mut batch, &mut out);
             send_all(stream, out.split().freeze(), false).await?;
@@ -299,7 +306,7 @@ impl Lane {
     /// Waits for a message. Returns false when the lane should end instead.
     async fn wait_for_work(&self, peer: &Peer) -> bool {
         let idle = async {
-            if self.is_eager(peer) {
+            if self.stays_connected_when_idle(peer) {
                 std::future::pending::<()>().await;
             }
             sleep(LANE_IDLE_TIMEOUT).await;
@@ -307,7 +314,7 @@ impl Lane {
         tokio::select! {
             biased;
             () = self.queue.wait_non_empty() => true,
-            () = peer.left() => false,
+            () = peer.wait_until_left() => false,
             () = idle => false,
         }
     }
@@ -347,13 +354,13 @@ impl Lane {
             () = sleep_until(until) => {}
             _ = renewal.changed() => {}
             _ = calls.changed() => {}
-            () = peer.left() => {}
+            () = peer.wait_until_left() => {}
         }
     }
 
     fn log_failure(&self, peer: &Peer, error: &DialError) {
         // Only one of the connections (lanes) to a peer logs the failure, since the others fail for the same reason.
-        if self.class == MessageClass::Bulk || (self.class == MessageClass::Log && !peer.is_guest()) {
+        if self.class == MessageClass::Bulk || (self.class == MessageClass::Log && !peer.is_non_member()) {
             return;
         }
         peer.log_failure(error);

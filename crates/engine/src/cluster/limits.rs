@@ -83,14 +83,14 @@ pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum number of callers outside the known membership that get responses. Above it, the least recently seen one is
 /// evicted.
-pub(super) const GUESTS_MAX: usize = 64;
+pub(super) const NON_MEMBER_PEERS_MAX: usize = 64;
 /// Maximum number of remembered boot records (the latest process of each node), including those of removed nodes. Above
 /// it, the least recently seen one is evicted.
 pub(super) const KNOWN_BOOTS_MAX: usize = 1024;
 /// Maximum number of sources whose failures are logged separately, each once per minute. All other sources share one
 /// line.
-pub(super) const SOURCES_MAX: usize = 1024;
-/// Minimum interval between failure log lines for one source. See [`SOURCES_MAX`].
+pub(super) const FAILURE_LOG_SOURCES_MAX: usize = 1024;
+/// Minimum interval between failure log lines for one source. See [`FAILURE_LOG_SOURCES_MAX`].
 pub(super) const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// HTTP/2 flow-control window of an authenticated connection and of each of its streams. The receiver delivers messages

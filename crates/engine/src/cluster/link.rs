@@ -18,8 +18,8 @@
 //!
 //! **Order.** Until a link ends, its frames arrive in the order in which they were sent, without gaps. Frames that have
 //! not arrived by then are lost; the next link does not repeat them. For each link the service gets one call of
-//! `opened`, then one of `received` for each frame, then one of `closed`. A newer link of the same peer and kind
-//! replaces the older one: `closed` is called for the older link before `opened` for the newer.
+//! `on_link_opened`, then one of `on_frame_received` for each frame, then one of `on_link_closed`. A newer link of the same peer and kind
+//! replaces the older one: `on_link_closed` is called for the older link before `on_link_opened` for the newer.
 //!
 //! **No stale frames.** While a process is suspended, frames for it wait in buffers. They must not be handled when it
 //! resumes: the sender of a forwarded request, for example, has executed it locally in the meantime.
@@ -48,7 +48,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 use super::limits::{DISTRO_QUEUE_BYTES, FORWARD_QUEUE_BYTES};
 use frame_queue::FrameQueue;
 pub(super) use links::LinkHub;
-pub use links::{LinkCounts, LinkView, Links};
+pub use links::{LinkCounts, LinkStatus, Links};
 
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
 pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
@@ -67,7 +67,7 @@ impl LinkKind {
     /// All kinds.
     pub const ALL: [LinkKind; 2] = [LinkKind::Distro, LinkKind::Forward];
 
-    pub(super) fn of_path(path: &str) -> Option<LinkKind> {
+    pub(super) fn from_path(path: &str) -> Option<LinkKind> {
         LinkKind::ALL.into_iter().find(|kind| kind.path() == path)
     }
 
@@ -91,7 +91,7 @@ impl LinkKind {
 pub struct LinkId(pub u64);
 
 /// The frame was not accepted and will not be sent: the queue to the peer is full, the frame exceeds the maximum size,
-/// or the link has ended ([`LinkService::closed`] was or will be called).
+/// or the link has ended ([`LinkService::on_link_closed`] was or will be called).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the send queue to the peer is full, or the connection is closed")]
 pub struct FrameRejected;
@@ -108,13 +108,13 @@ pub struct MalformedFrame(pub String);
 /// calls back into the service.
 pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     /// Called when a link is established and accepts frames. This is the first call for each link.
-    fn opened(&self, kind: LinkKind, peer: NodeId, link: Link);
+    fn on_link_opened(&self, kind: LinkKind, peer: NodeId, link: Link);
 
     /// Called for each frame received on a link.
     ///
     /// # Errors
     /// [`MalformedFrame`] closes the link. The error is counted, and logged once per minute for each peer.
-    fn received(
+    fn on_frame_received(
         &self,
         kind: LinkKind,
         peer: NodeId,
@@ -123,7 +123,7 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     ) -> Result<(), MalformedFrame>;
 
     /// Called when a link has ended and its queued frames were dropped. This is the last call for each link.
-    fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId);
+    fn on_link_closed(&self, kind: LinkKind, peer: NodeId, link: LinkId);
 
     /// Returns true if this node was suspended for so long that buffered frames on links of this kind must not be
     /// processed. Checked immediately before each frame is delivered or sent; true closes the link instead.
@@ -138,7 +138,7 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     }
 }
 
-/// A link, from `opened` to `closed`. Clones refer to the same link.
+/// A link, from `on_link_opened` to `on_link_closed`. Clones refer to the same link.
 #[derive(Clone)]
 pub struct Link(Arc<LinkState>);
 
@@ -205,7 +205,7 @@ impl Link {
     }
 
     /// Closes the link asynchronously. No more frames are delivered, and queued frames are dropped. The link's task
-    /// then calls the service's `closed`. Idempotent.
+    /// then calls the service's `on_link_closed`. Idempotent.
     pub fn close(&self) {
         self.0.closing.cancel();
         self.0.queue.close();
@@ -215,11 +215,11 @@ impl Link {
         self.0.closing.is_cancelled()
     }
 
-    fn closing(&self) -> WaitForCancellationFuture<'_> {
+    fn wait_until_closing(&self) -> WaitForCancellationFuture<'_> {
         self.0.closing.cancelled()
     }
 
-    fn ended(&self) -> WaitForCancellationFuture<'_> {
+    fn wait_until_ended(&self) -> WaitForCancellationFuture<'_> {
         self.0.ended.cancelled()
     }
 }

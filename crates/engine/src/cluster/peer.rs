@@ -17,7 +17,7 @@ use super::rejection::HandshakeRejection;
 use super::service::PeerService;
 use crate::clock;
 use crate::shutdown::Shutdown;
-use crate::urgent::urgent;
+use crate::urgent::run_urgent;
 
 /// One incarnation of a node, with the connections to it.
 pub(super) struct Peer {
@@ -107,7 +107,7 @@ pub(super) struct PeerParts {
 }
 
 impl Peer {
-    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or [`Peer::leave`].
+    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or [`Peer::mark_as_left`].
     pub(super) fn start(parts: PeerParts, shutdown: &Shutdown) -> Arc<Peer> {
         let PeerParts {
             id,
@@ -136,8 +136,8 @@ impl Peer {
             failed_dials: AtomicU64::new(0),
         });
         for lane in &peer.lanes {
-            let (lane, peer, stop) = (lane.clone(), peer.clone(), shutdown.begun());
-            drop(shutdown.spawn(urgent(async move {
+            let (lane, peer, stop) = (lane.clone(), peer.clone(), shutdown.wait_for_signal());
+            drop(shutdown.spawn(run_urgent(async move {
                 tokio::select! {
                     () = Box::pin(lane.run(peer)) => {}
                     () = stop => {}
@@ -149,7 +149,7 @@ impl Peer {
 
     /// Adds a message to the queue for its class, or drops it.
     pub(super) fn push(&self, message: Message, weight: usize) {
-        let class = MessageClass::of(&message);
+        let class = MessageClass::for_message(&message);
         for lane in &self.lanes {
             if lane.class == class {
                 lane.queue.push(message, weight);
@@ -166,12 +166,12 @@ impl Peer {
         self.incarnation
     }
 
-    pub(super) fn is_guest(&self) -> bool {
+    pub(super) fn is_non_member(&self) -> bool {
         self.guest
     }
 
     /// Returns true on the first call only; that caller starts the links to this peer.
-    pub(super) fn begin_links(&self) -> bool {
+    pub(super) fn try_claim_link_start(&self) -> bool {
         !self.links_begun.swap(true, Ordering::AcqRel)
     }
 
@@ -184,12 +184,12 @@ impl Peer {
     }
 
     /// The node, incarnation and cluster expected at the peer's address.
-    pub(super) fn target(&self) -> ExpectedPeer {
+    pub(super) fn expected_identity(&self) -> ExpectedPeer {
         ExpectedPeer {
             cluster_id: self.credentials.identity.cluster_id,
             node_id: Some(self.id),
             incarnation: Some(self.incarnation),
-            newest: self.credentials.starts.newest(self.id, self.incarnation),
+            newest: self.credentials.starts.newest_boot(self.id, self.incarnation),
         }
     }
 
@@ -254,7 +254,7 @@ impl Peer {
     }
 
     /// Marks the node as no longer a member. The connections to it close after sending their queued messages.
-    pub(super) fn leave(&self) {
+    pub(super) fn mark_as_left(&self) {
         self.leaving.cancel();
     }
 
@@ -262,7 +262,7 @@ impl Peer {
         self.leaving.is_cancelled()
     }
 
-    pub(super) async fn left(&self) {
+    pub(super) async fn wait_until_left(&self) {
         self.leaving.cancelled().await;
     }
 
@@ -278,7 +278,7 @@ impl Peer {
             {
                 self.service.on_stale_data_directory(self.id, *seen);
             }
-            self.service.on_rejected_by(self.id, refused);
+            self.service.on_rejected_by_peer(self.id, refused);
         }
         *lock(&self.last_error) = Some(error.to_string());
     }

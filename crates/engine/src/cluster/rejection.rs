@@ -66,7 +66,7 @@ pub enum HandshakeRejection {
         "node {node} belongs to cluster {}, not to {}: the address was reused, or the cluster was recovered and the \
          calling node still has its old data. To join another cluster, a node needs an empty data directory and \
          RNACOS_RAFT_JOIN_ADDR set to a member of that cluster",
-        hex(.theirs), hex(.ours)
+        format_cluster_id(.theirs), format_cluster_id(.ours)
     )]
     OtherCluster {
         /// The cluster that the caller expected.
@@ -81,7 +81,7 @@ pub enum HandshakeRejection {
         "node {node} has left cluster {}: that cluster lost its quorum, and the node was recovered as cluster {}. \
          The calling node still has its old data: stop it, empty its data directory, then start it with \
          RNACOS_RAFT_JOIN_ADDR={address} and RNACOS_RAFT_AUTO_INIT=false",
-        hex(.ours), hex(.theirs)
+        format_cluster_id(.ours), format_cluster_id(.theirs)
     )]
     LeftBehind {
         /// The caller's cluster, which the called node has left.
@@ -152,10 +152,10 @@ pub enum HandshakeRejection {
 
 impl HandshakeRejection {
     /// The reason given to a member of cluster `caller` by a node of another cluster.
-    pub(super) fn for_cluster(caller: Option<ClusterId>, door: &Identity) -> HandshakeRejection {
-        let (ours, theirs, node) = (caller, door.cluster_id, door.node_id);
-        if ours.is_some() && ours == door.former_cluster_id {
-            let address = door.address.clone();
+    pub(super) fn for_cluster_mismatch(caller: Option<ClusterId>, server: &Identity) -> HandshakeRejection {
+        let (ours, theirs, node) = (caller, server.cluster_id, server.node_id);
+        if ours.is_some() && ours == server.former_cluster_id {
+            let address = server.address.clone();
             return HandshakeRejection::LeftBehind {
                 ours,
                 theirs,
@@ -213,7 +213,7 @@ impl HandshakeRejection {
         }
     }
 
-    pub(super) fn to_proto(&self, door: &Identity) -> pb::Refused {
+    pub(super) fn to_proto(&self, server: &Identity) -> pb::Refused {
         let reason = match self {
             HandshakeRejection::Version { .. } => 16,
             HandshakeRejection::NotFormed { .. } => 17,
@@ -246,7 +246,7 @@ impl HandshakeRejection {
         };
         pb::Refused {
             reason,
-            door: Some(door.to_proto()),
+            door: Some(server.to_proto()),
             version_min: VERSION_MIN,
             version_max: VERSION,
             known,
@@ -260,16 +260,16 @@ impl HandshakeRejection {
         caller: &Identity,
         target: &ExpectedPeer,
     ) -> HandshakeRejection {
-        let door = refused.door.clone().and_then(Identity::from_proto);
-        let door = door.unwrap_or_else(Identity::operator);
-        let (node, incarnation) = (door.node_id, door.incarnation);
+        let server = refused.door.clone().and_then(Identity::from_proto);
+        let server = server.unwrap_or_else(Identity::operator);
+        let (node, incarnation) = (server.node_id, server.incarnation);
         match refused.reason {
             16 => HandshakeRejection::Version {
                 min: refused.version_min,
                 max: refused.version_max,
             },
             17 => HandshakeRejection::NotFormed { node, incarnation },
-            18 => HandshakeRejection::for_cluster(target.cluster_id, &door),
+            18 => HandshakeRejection::for_cluster_mismatch(target.cluster_id, &server),
             19 => HandshakeRejection::OtherNode {
                 expected: target.node_id.unwrap_or_default(),
                 found: node,
@@ -311,6 +311,6 @@ impl HandshakeRejection {
     }
 }
 
-fn hex(id: &Option<ClusterId>) -> String {
+fn format_cluster_id(id: &Option<ClusterId>) -> String {
     id.map_or_else(|| "none".to_owned(), |id| format!("{:032x}", id.0))
 }

@@ -42,16 +42,16 @@ use super::wire::{self, DecodeError, MessageFrameDecoder};
 use crate::clock;
 use crate::shutdown::Shutdown;
 use crate::tls::peer::ChannelBinding;
-use crate::urgent::urgent;
+use crate::urgent::run_urgent;
 
 pub(super) const HANDSHAKE_PATH: &str = "/rnacos.cluster.Peer/Handshake";
 pub(super) const RAFT_PATH: &str = "/rnacos.cluster.Peer/Raft";
 pub(super) const CALL_PATH: &str = "/rnacos.cluster.Peer/Call";
 
 /// Returns whether an address belongs to this machine.
-pub type IsLocal = fn(IpAddr) -> bool;
+pub type LocalAddressCheck = fn(IpAddr) -> bool;
 
-/// The default [`IsLocal`]: loopback addresses.
+/// The default [`LocalAddressCheck`]: loopback addresses.
 pub fn is_loopback(ip: IpAddr) -> bool {
     ip.to_canonical().is_loopback()
 }
@@ -66,7 +66,7 @@ pub struct PeerServer {
     transport: Option<Transport>,
     /// Handles the link paths. While it is `None`, these paths do not exist.
     links: Option<Links>,
-    is_local: IsLocal,
+    is_local: LocalAddressCheck,
     starts: KnownBoots,
     failures: FailureLogLimiter<IpAddr>,
     /// Callers that authenticated but were rejected, for rate-limiting log lines.
@@ -118,14 +118,14 @@ impl PeerServer {
 
     /// Overrides the check for local addresses. For tests, in which all addresses are local.
     #[must_use]
-    pub fn with_is_local(mut self, is_local: IsLocal) -> PeerServer {
+    pub fn with_local_address_check(mut self, is_local: LocalAddressCheck) -> PeerServer {
         self.is_local = is_local;
         self
     }
 
     /// Sets the already known boots of members.
     #[must_use]
-    pub fn with_starts(mut self, starts: KnownBoots) -> PeerServer {
+    pub fn with_known_boots(mut self, starts: KnownBoots) -> PeerServer {
         self.starts = starts;
         self
     }
@@ -192,7 +192,7 @@ pub struct InboundConnection {
 }
 
 /// A request and its response handle.
-pub type Exchange = (Request<RecvStream>, SendResponse<Bytes>);
+pub type PeerRequestExchange = (Request<RecvStream>, SendResponse<Bytes>);
 
 impl InboundConnection {
     /// Marks the connection as using TLS. `channel` binds the authentication to this TLS session.
@@ -243,17 +243,17 @@ impl InboundConnection {
     /// unknown path.
     pub fn route(
         self: &Arc<InboundConnection>,
-        exchange: Exchange,
-    ) -> Result<BoxFuture<'static, ()>, Box<Exchange>> {
+        exchange: PeerRequestExchange,
+    ) -> Result<BoxFuture<'static, ()>, Box<PeerRequestExchange>> {
         let path = exchange.0.uri().path();
         let standing = self.standing.borrow().clone();
         match standing {
             PeerAuthState::Stranger if path == HANDSHAKE_PATH && self.try_begin_handshake() => {
                 Ok(Box::pin(self.clone().run_server_handshake(exchange)))
             }
-            PeerAuthState::Proven(from) if path == RAFT_PATH && from.kind == CallerKind::Member => {
-                Ok(Box::pin(urgent(self.clone().receive_messages(from, exchange))))
-            }
+            PeerAuthState::Proven(from) if path == RAFT_PATH && from.kind == CallerKind::Member => Ok(
+                Box::pin(run_urgent(self.clone().receive_messages(from, exchange))),
+            ),
             PeerAuthState::Proven(from) if path == CALL_PATH => {
                 Ok(Box::pin(self.clone().handle_call(from, exchange)))
             }
@@ -265,9 +265,9 @@ impl InboundConnection {
     fn route_link(
         &self,
         from: Arc<PeerIdentity>,
-        exchange: Exchange,
-    ) -> Result<BoxFuture<'static, ()>, Box<Exchange>> {
-        match (&self.door.links, LinkKind::of_path(exchange.0.uri().path())) {
+        exchange: PeerRequestExchange,
+    ) -> Result<BoxFuture<'static, ()>, Box<PeerRequestExchange>> {
+        match (&self.door.links, LinkKind::from_path(exchange.0.uri().path())) {
             (Some(links), Some(kind)) => Ok(Box::pin(links.clone().accept(from, kind, exchange))),
             _ => Err(Box::new(exchange)),
         }
@@ -278,7 +278,7 @@ impl InboundConnection {
         !self.used.swap(true, Ordering::AcqRel)
     }
 
-    async fn run_server_handshake(self: Arc<InboundConnection>, exchange: Exchange) {
+    async fn run_server_handshake(self: Arc<InboundConnection>, exchange: PeerRequestExchange) {
         let standing = match timeout(PEER_HANDSHAKE_TIMEOUT, self.try_handshake(exchange)).await {
             Ok(Ok(Some(peer))) => PeerAuthState::Proven(peer),
             Ok(Ok(None)) => PeerAuthState::Failed,
@@ -301,7 +301,7 @@ impl InboundConnection {
     /// has been logged.
     async fn try_handshake(
         self: &Arc<InboundConnection>,
-        exchange: Exchange,
+        exchange: PeerRequestExchange,
     ) -> Result<Option<Arc<PeerIdentity>>, StreamError> {
         let (request, mut respond) = exchange;
         let mut body = request.into_body();
@@ -340,15 +340,15 @@ impl InboundConnection {
         let Frame::Hello(proof, hello) = next_frame(&mut body, &mut BytesMut::new()).await? else {
             return Err(StreamError::BadFrame);
         };
-        let door = self.door.local.get();
+        let server = self.door.local.get();
         let token = &self.door.token.bound_to_channel(channel);
-        let mut verdict = handshake::verify(token, &door, &challenge, &proof, &hello);
+        let mut verdict = handshake::verify(token, &server, &challenge, &proof, &hello);
         if let (Ok(_), Some((CallerKind::Member, caller, _))) = (&verdict.result, &verdict.caller)
             && let Err(refused) = self.door.starts.check_caller(self, caller).await
         {
             verdict.result = Err(refused);
             let proved = token.with_only_secret(verdict.secret);
-            verdict.reply = handshake::respond(&proved, &door, &challenge, &hello, &verdict.result);
+            verdict.reply = handshake::respond(&proved, &server, &challenge, &hello, &verdict.result);
         }
         let frame = verdict.reply.to_bytes();
         let peer = self.report_handshake_result(verdict);
@@ -395,7 +395,7 @@ impl InboundConnection {
             {
                 let arrival = InboundSecurity {
                     in_clear_text: self.channel.get().is_none(),
-                    with_old_token: self.door.token.is_old(verdict.secret),
+                    with_old_token: self.door.token.is_being_rotated_out(verdict.secret),
                 };
                 transport.on_peer_connected(&peer, arrival);
             }
@@ -439,14 +439,18 @@ impl InboundConnection {
     }
 
     /// Reads frames until the stream ends. A malformed frame closes only this stream, not the connection.
-    async fn receive_messages(self: Arc<InboundConnection>, from: Arc<PeerIdentity>, exchange: Exchange) {
+    async fn receive_messages(
+        self: Arc<InboundConnection>,
+        from: Arc<PeerIdentity>,
+        exchange: PeerRequestExchange,
+    ) {
         let (request, mut respond) = exchange;
         let mut body = request.into_body();
         let Ok(mut reply) = respond.send_response(Response::new(()), false) else {
             return;
         };
         let mut unframer = MessageFrameDecoder::default();
-        let stop = self.door.stop.begun();
+        let stop = self.door.stop.wait_for_signal();
         tokio::pin!(stop);
         loop {
             let chunk = tokio::select! {
@@ -484,7 +488,7 @@ impl InboundConnection {
         let counts = &self.door.counts;
         let mut messages = Vec::new();
         let result = unframer.feed(chunk, |frame| match wire::decode(frame) {
-            Ok(message) if is_from(from, &message) => {
+            Ok(message) if is_sent_by_peer(from, &message) => {
                 messages.push(message);
                 Ok(())
             }
@@ -503,12 +507,16 @@ impl InboundConnection {
             counts
                 .messages
                 .fetch_add(messages.len() as u64, Ordering::Relaxed);
-            self.door.service.raft(from, messages);
+            self.door.service.on_raft_messages(from, messages);
         }
         result
     }
 
-    async fn handle_call(self: Arc<InboundConnection>, from: Arc<PeerIdentity>, exchange: Exchange) {
+    async fn handle_call(
+        self: Arc<InboundConnection>,
+        from: Arc<PeerIdentity>,
+        exchange: PeerRequestExchange,
+    ) {
         let (request, mut respond) = exchange;
         let mut body = request.into_body();
         let work = async {
@@ -519,7 +527,7 @@ impl InboundConnection {
         };
         let outcome = tokio::select! {
             outcome = timeout(PEER_CALL_TIMEOUT, work) => outcome,
-            () = self.door.stop.begun() => return,
+            () = self.door.stop.wait_for_signal() => return,
         };
         match outcome {
             Ok(Ok(())) => {}
@@ -538,17 +546,17 @@ impl InboundConnection {
         let call = match Call::decode(bytes) {
             Ok(call) => call,
             Err(error @ CallDecodeError::Unknown) => {
-                return CallReply::rejected(
+                return CallReply::rejection(
                     CallRejectionReason::UnknownCall,
                     format!("{error}: upgrade the node that received the request"),
                 );
             }
             Err(error @ CallDecodeError::Malformed) => {
-                return CallReply::rejected(CallRejectionReason::UnknownCall, error.to_string());
+                return CallReply::rejection(CallRejectionReason::UnknownCall, error.to_string());
             }
         };
-        if !call.is_allowed_for(from.kind) {
-            return CallReply::rejected(
+        if !call.is_allowed_for_caller(from.kind) {
+            return CallReply::rejection(
                 CallRejectionReason::NotAllowed,
                 "this type of caller is not allowed to send this request",
             );
@@ -566,7 +574,7 @@ impl Drop for InboundConnection {
 }
 
 /// Returns whether the sender in a message is the authenticated caller: the same node, incarnation and boot.
-fn is_from(peer: &PeerIdentity, message: &raft::Message) -> bool {
+fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
     let (identity, sender) = (&peer.identity, &message.sender);
     sender.id == identity.node_id
         && sender.incarnation == identity.incarnation

@@ -18,13 +18,13 @@ pub trait PeerService: Send + Sync + 'static {
     /// Receives messages from a member, in the order in which it sent them on one connection. The sender has been
     /// verified to be the member that authenticated on this connection. Messages that cannot be accepted may be
     /// dropped, because raft resends them.
-    fn raft(&self, from: &PeerIdentity, messages: Vec<Message>);
+    fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>);
 
     /// Handles a call. The caller is already authorized to make it.
     fn call<'a>(&'a self, from: &'a PeerIdentity, call: Call) -> BoxFuture<'a, CallReply>;
 
     /// Called when a message to this member may have been lost, or its connection failed.
-    fn unreachable(&self, peer: NodeId);
+    fn on_peer_unreachable(&self, peer: NodeId);
 
     /// Called when a member has authenticated, either on its connection to this node or on this node's control
     /// connection to it. `peer` contains its current boot number (restart counter), feature level and address.
@@ -52,7 +52,7 @@ pub trait PeerService: Send + Sync + 'static {
     }
 
     /// Called when the node at a member's address has rejected this node.
-    fn on_rejected_by(&self, peer: NodeId, why: &HandshakeRejection) {
+    fn on_rejected_by_peer(&self, peer: NodeId, why: &HandshakeRejection) {
         let _ = (peer, why);
     }
 }

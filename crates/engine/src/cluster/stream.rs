@@ -32,7 +32,10 @@ pub(super) enum StreamError {
 ///
 /// # Cancel safety
 /// Cancel safe.
-pub(super) async fn capacity(stream: &mut SendStream<Bytes>, wanted: usize) -> Result<usize, StreamError> {
+pub(super) async fn wait_for_send_capacity(
+    stream: &mut SendStream<Bytes>,
+    wanted: usize,
+) -> Result<usize, StreamError> {
     stream.reserve_capacity(wanted);
     loop {
         let ready = stream.capacity();
@@ -54,7 +57,7 @@ pub(super) async fn send_all(
     end: bool,
 ) -> Result<(), StreamError> {
     while !data.is_empty() {
-        let now = capacity(stream, data.len()).await?.min(data.len());
+        let now = wait_for_send_capacity(stream, data.len()).await?.min(data.len());
         let piece = data.split_to(now);
         stream.send_data(piece, end && data.is_empty())?;
     }

@@ -32,10 +32,10 @@ pub(super) type Nonce = [u8; 32];
 pub(super) type Proof = [u8; 32];
 
 /// Minimum length of a token in a list. A string with a shorter part is treated as a single token.
-const PART_BYTES_MIN: usize = 8;
+const LISTED_TOKEN_BYTES_MIN: usize = 8;
 
 /// Maximum number of tokens in a list. A string with more parts is treated as a single token.
-const PARTS_MAX: usize = 4;
+const LISTED_TOKENS_MAX: usize = 4;
 
 /// The shared secrets of a cluster (RNACOS_CLUSTER_TOKEN), if there are any, and whether nodes use TLS (RNACOS_PEER_TLS).
 /// Never printed.
@@ -74,27 +74,27 @@ impl ClusterToken {
         if text.is_some_and(looks_like_invalid_list) {
             tracing::warn!(
                 "RNACOS_CLUSTER_TOKEN contains a comma but is used as a single secret: a list such as NEW,OLD may have \
-                 at most {PARTS_MAX} secrets, each with at least {PART_BYTES_MIN} characters"
+                 at most {LISTED_TOKENS_MAX} secrets, each with at least {LISTED_TOKEN_BYTES_MIN} characters"
             );
         }
         let tls = settings.peer_tls.as_ref();
-        ClusterToken::of(settings, tls.map(|tls| Connector::for_node(tls, own)))
+        ClusterToken::from_settings(settings, tls.map(|tls| Connector::for_node(tls, own)))
     }
 
     /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
     pub fn for_command(settings: &settings::Cluster) -> ClusterToken {
-        ClusterToken::of(settings, settings.peer_tls.as_ref().map(Connector::for_command))
+        ClusterToken::from_settings(settings, settings.peer_tls.as_ref().map(Connector::for_command))
     }
 
-    fn of(settings: &settings::Cluster, tls: Option<Connector>) -> ClusterToken {
+    fn from_settings(settings: &settings::Cluster, tls: Option<Connector>) -> ClusterToken {
         let token = settings.token.as_ref();
         let quoted = token.and_then(settings::Secret::expose_quoted);
         let new = ClusterToken::new(token.map(settings::Secret::expose).unwrap_or_default());
-        ClusterToken { tls, ..new }.or_quoted(quoted)
+        ClusterToken { tls, ..new }.with_quoted_form(quoted)
     }
 
     /// Adds the form in which earlier versions read a quoted token.
-    fn or_quoted(self, quoted: Option<&str>) -> ClusterToken {
+    fn with_quoted_form(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
         };
@@ -122,7 +122,7 @@ impl ClusterToken {
     }
 
     /// Returns whether the token at this index is being rotated out.
-    pub(super) fn is_old(&self, place: usize) -> bool {
+    pub(super) fn is_being_rotated_out(&self, place: usize) -> bool {
         (1..self.count()).contains(&place)
     }
 
@@ -140,7 +140,11 @@ impl ClusterToken {
     /// never comes first: the node may have restarted with the new one since the last connection.
     pub(super) fn secret_order(&self, address: &str) -> Vec<usize> {
         let accepted = self.known.get(address).secret;
-        let first = if self.is_old(accepted) { 0 } else { accepted };
+        let first = if self.is_being_rotated_out(accepted) {
+            0
+        } else {
+            accepted
+        };
         let mut order: Vec<usize> = (0..self.secrets.len().max(1)).collect();
         order.sort_by_key(|place| *place != first);
         order
@@ -266,8 +270,8 @@ pub(super) fn fresh_nonce() -> Nonce {
 fn split_token_list(text: &str) -> Option<Vec<&str>> {
     let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.collect();
-    let is_short = |part: &&str| part.len() < PART_BYTES_MIN;
-    let is_list = text.contains(',') && parts.len() <= PARTS_MAX && !parts.iter().any(is_short);
+    let is_short = |part: &&str| part.len() < LISTED_TOKEN_BYTES_MIN;
+    let is_list = text.contains(',') && parts.len() <= LISTED_TOKENS_MAX && !parts.iter().any(is_short);
     is_list.then_some(parts)
 }
 
@@ -337,7 +341,7 @@ mod tests {
             );
         }
         assert!(secrets("").is_empty());
-        let quoted = ClusterToken::new("a-secret").or_quoted(Some("'a-secret'"));
+        let quoted = ClusterToken::new("a-secret").with_quoted_form(Some("'a-secret'"));
         assert_eq!((quoted.count(), quoted.secret_order("a:1")), (1, vec![0, 1]));
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
             .map(|text| ClusterToken::new(text).count());

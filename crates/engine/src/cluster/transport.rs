@@ -15,7 +15,7 @@ use super::calls::{Call, CallReply};
 use super::client::{CallError, PeerClient};
 use super::dial::Credentials;
 use super::identity::{ExpectedPeer, Identity, PeerIdentity};
-use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, GUESTS_MAX};
+use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX};
 use super::link::LinkHub;
 use super::peer::{InboundSecurity, Peer, PeerParts, PeerView};
 use super::service::PeerService;
@@ -48,11 +48,11 @@ struct Routes {
     members: BTreeMap<NodeId, Arc<Peer>>,
     /// Nodes of this cluster that have connected but are not in the known membership, or not with this incarnation.
     /// They must get responses: a new member may not know its leader yet, and vice versa.
-    guests: BTreeMap<NodeId, Guest>,
+    guests: BTreeMap<NodeId, NonMemberPeer>,
 }
 
 #[derive(Clone)]
-struct Guest {
+struct NonMemberPeer {
     peer: Arc<Peer>,
     /// Number of connections from this non-member node.
     visits: usize,
@@ -90,7 +90,7 @@ impl Transport {
             return;
         };
         if weight_bytes(&message) > FORWARD_BYTES_MAX && matches!(message.body, Body::Forward(_)) {
-            split_forward(message)
+            split_forwarded_proposals(message)
                 .into_iter()
                 .for_each(|message| push(peer, message));
         } else {
@@ -101,7 +101,7 @@ impl Transport {
     /// Sets the members and their addresses. Messages already queued for removed members are still sent.
     pub fn set_members(&self, configuration: &Configuration) {
         let own = self.0.credentials.identity.node_id;
-        self.update(|routes| {
+        self.update_routes(|routes| {
             let mut before = std::mem::take(&mut routes.members);
             for member in configuration.members.values().filter(|member| member.id != own) {
                 let peer = match before.remove(&member.id) {
@@ -110,20 +110,20 @@ impl Transport {
                         peer
                     }
                     other => {
-                        other.iter().for_each(|peer| peer.leave());
-                        self.start(member, false)
+                        other.iter().for_each(|peer| peer.mark_as_left());
+                        self.start_peer(member, false)
                     }
                 };
                 routes.members.insert(member.id, peer);
-                routes.remove_guest_if_member(member);
+                routes.remove_non_member_if_joined(member);
             }
-            before.values().for_each(|peer| peer.leave());
+            before.values().for_each(|peer| peer.mark_as_left());
         });
         self.update_links();
     }
 
     /// Subscribes the links to membership changes. Must be called only once.
-    pub(super) fn attach(&self, links: &Arc<LinkHub>) {
+    pub(super) fn attach_links(&self, links: &Arc<LinkHub>) {
         let first = self.0.links.set(Arc::downgrade(links));
         assert!(first.is_ok(), "a transport has one set of links");
         // Report the members that were already set. `set_members` reports later changes.
@@ -156,7 +156,7 @@ impl Transport {
             cluster_id: credentials.identity.cluster_id,
             node_id: Some(to.id),
             incarnation: Some(to.incarnation),
-            newest: credentials.starts.newest(to.id, to.incarnation),
+            newest: credentials.starts.newest_boot(to.id, to.incarnation),
         };
         let mut client =
             PeerClient::connect(&to.address, credentials, target, within.min(DIAL_TIMEOUT)).await?;
@@ -188,7 +188,7 @@ impl Transport {
             ref address,
             ..
         } = caller.identity;
-        self.update(|routes| {
+        self.update_routes(|routes| {
             if let Some(member) = routes.members.get(&id)
                 && member.incarnation() == incarnation
             {
@@ -207,10 +207,10 @@ impl Transport {
                     guest.peer.set_address(address);
                     return;
                 }
-                guest.peer.leave();
+                guest.peer.mark_as_left();
             }
-            routes.evict_guest_if_full();
-            let peer = self.start(
+            routes.evict_non_member_if_full();
+            let peer = self.start_peer(
                 &Member {
                     id,
                     incarnation,
@@ -220,7 +220,7 @@ impl Transport {
             );
             routes.guests.insert(
                 id,
-                Guest {
+                NonMemberPeer {
                     peer,
                     visits: 1,
                     seen: clock::now(),
@@ -236,7 +236,7 @@ impl Transport {
         if !has_guest {
             return;
         }
-        self.update(|routes| {
+        self.update_routes(|routes| {
             let Some(guest) = routes.guests.get_mut(&id) else {
                 return;
             };
@@ -245,13 +245,13 @@ impl Transport {
             }
             guest.visits = guest.visits.saturating_sub(1);
             if guest.visits == 0 {
-                guest.peer.leave();
+                guest.peer.mark_as_left();
                 routes.guests.remove(&id);
             }
         });
     }
 
-    fn start(&self, member: &Member, guest: bool) -> Arc<Peer> {
+    fn start_peer(&self, member: &Member, guest: bool) -> Arc<Peer> {
         let parts = PeerParts {
             id: member.id,
             incarnation: member.incarnation,
@@ -263,7 +263,7 @@ impl Transport {
         Peer::start(parts, &self.0.shutdown)
     }
 
-    fn update(&self, change: impl FnOnce(&mut Routes)) {
+    fn update_routes(&self, change: impl FnOnce(&mut Routes)) {
         let _one_at_a_time = self
             .0
             .change
@@ -287,19 +287,19 @@ impl Routes {
         }
     }
 
-    fn remove_guest_if_member(&mut self, member: &Member) {
+    fn remove_non_member_if_joined(&mut self, member: &Member) {
         if self
             .guests
             .get(&member.id)
             .is_some_and(|guest| guest.peer.incarnation() == member.incarnation)
             && let Some(guest) = self.guests.remove(&member.id)
         {
-            guest.peer.leave();
+            guest.peer.mark_as_left();
         }
     }
 
-    fn evict_guest_if_full(&mut self) {
-        while self.guests.len() >= GUESTS_MAX {
+    fn evict_non_member_if_full(&mut self) {
+        while self.guests.len() >= NON_MEMBER_PEERS_MAX {
             let Some(oldest) = self
                 .guests
                 .iter()
@@ -309,7 +309,7 @@ impl Routes {
                 return;
             };
             if let Some(guest) = self.guests.remove(&oldest) {
-                guest.peer.leave();
+                guest.peer.mark_as_left();
             }
         }
     }
@@ -322,7 +322,7 @@ fn push(peer: &Peer, message: Message) {
 
 /// Splits forwarded proposals that would not fit into one frame, or would delay other messages, into several equivalent
 /// messages.
-fn split_forward(message: Message) -> Vec<Message> {
+fn split_forwarded_proposals(message: Message) -> Vec<Message> {
     let Message { sender, term, body } = message;
     let Body::Forward(proposals) = body else {
         return vec![Message { sender, term, body }];

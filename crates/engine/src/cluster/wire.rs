@@ -132,7 +132,7 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
 /// Maximum number of repeated values in a message: four times the number of operations that a node can have in flight.
 /// An empty proposal needs two bytes on the wire but about 70 in memory, so without this limit a frame of 16 MiB would
 /// need 590 MB.
-const VALUES_MAX: usize = 65_536;
+const REPEATED_VALUES_MAX: usize = 65_536;
 
 /// Maximum size of the head in a message without proposals. The largest one sent (65,536 reader IDs) is 0.7 MiB.
 const HEAD_BYTES_MAX: usize = 4 << 20;
@@ -160,19 +160,19 @@ fn check_size(head: &[u8]) -> Result<(), DecodeError> {
                 "the message header exceeds the size limit",
             ));
         }
-        check_count(body)?;
+        check_repeated_value_count(body)?;
         rest = after;
     }
     Ok(())
 }
 
-fn check_count(mut body: &[u8]) -> Result<(), DecodeError> {
+fn check_repeated_value_count(mut body: &[u8]) -> Result<(), DecodeError> {
     let mut values = 0;
     while !body.is_empty() {
         let (number, kind) = decode_key(&mut body)?;
         skip_field(kind, number, &mut body, DecodeContext::default())?;
         values += 1;
-        if values > VALUES_MAX {
+        if values > REPEATED_VALUES_MAX {
             return Err(DecodeError::Malformed("too many values in one message"));
         }
     }

@@ -61,7 +61,7 @@ impl Applier {
         };
         let thread = std::thread::Builder::new()
             .name("applier".into())
-            .spawn(move || worker.run_guarded(queue))?;
+            .spawn(move || worker.run_catching_panics(queue))?;
         Ok(Applier {
             work: Some(work),
             thread: Some(thread),
@@ -109,7 +109,7 @@ struct Worker {
 impl Worker {
     /// Reports a panic (a failed assertion in the state machine) like any other failure. Otherwise a leader whose
     /// applier has died would keep committing writes and never respond to them.
-    fn run_guarded(self, queue: mpsc::Receiver<ApplierTask>) {
+    fn run_catching_panics(self, queue: mpsc::Receiver<ApplierTask>) {
         let events = self.parts.events.clone();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run(queue))) {
             let reason = panic_reason("the state machine", &*panic);
@@ -160,7 +160,7 @@ impl Worker {
     fn execute(&mut self, work: ApplierTask) -> Result<(), String> {
         match work {
             ApplierTask::Apply(entries) => self.apply_batch(&entries)?,
-            ApplierTask::Install(meta) => self.install(meta)?,
+            ApplierTask::Install(meta) => self.install_snapshot(meta)?,
             ApplierTask::MakeSnapshot => self.create_snapshot(),
             ApplierTask::Compact if self.is_corrupt() => {}
             ApplierTask::Compact => self.sync_for_compaction(),
@@ -199,7 +199,7 @@ impl Worker {
             outcomes,
         });
         self.bytes_since_compaction += entries.iter().map(Entry::size_bytes).sum::<usize>();
-        if self.bytes_since_compaction >= self.parts.compact_every_bytes / COMPACTION_CHECKS
+        if self.bytes_since_compaction >= self.parts.compact_every_bytes / COMPACTIONS_PER_SYNC_INTERVAL
             && !self.is_corrupt()
         {
             self.compact();
@@ -211,7 +211,7 @@ impl Worker {
     /// own, since rows are stored in large batches. The state is synced explicitly only if the index has not advanced
     /// for a long time.
     fn compact(&mut self) {
-        let durable = self.parts.state.tables().durable().id.index;
+        let durable = self.parts.state.tables().durable_position().id.index;
         if durable > self.compacted {
             (self.compacted, self.bytes_since_compaction) = (durable, 0);
             self.send_event(NodeEvent::Compact(durable));
@@ -254,7 +254,7 @@ impl Worker {
         }
     }
 
-    fn install(&mut self, meta: SnapshotMeta) -> Result<(), String> {
+    fn install_snapshot(&mut self, meta: SnapshotMeta) -> Result<(), String> {
         tracing::info!(
             index = meta.last.index.0,
             size_bytes = meta.size_bytes,
@@ -278,7 +278,7 @@ impl Worker {
     ) -> Result<Option<Vec<state::Event>>, String> {
         let mut is_logged = false;
         while !self.parts.events.is_closed() {
-            let no_room = match self.parts.state.install(&self.parts.snapshots, meta) {
+            let no_room = match self.parts.state.install_snapshot(&self.parts.snapshots, meta) {
                 Err(ApplyError::Storage(StorageError::NoRoom(no_room))) => no_room,
                 installed => return installed.map(Some).map_err(|fault| fault.to_string()),
             };
@@ -338,7 +338,7 @@ impl Worker {
 }
 
 /// Number of times per `compact_every_bytes` that the log may be compacted.
-const COMPACTION_CHECKS: usize = 8;
+const COMPACTIONS_PER_SYNC_INTERVAL: usize = 8;
 
 /// Interval at which a full volume is polled for the free space that a snapshot install needs.
 const FREE_SPACE_POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -167,7 +167,7 @@ impl Handle {
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(ProposeError::Stopping),
         }
         let Ok(answer) = tokio::time::timeout_at(deadline, outcome).await else {
-            return Err(cancelled.give_up());
+            return Err(cancelled.abandon_operation());
         };
         cancelled.disarm();
         answer.unwrap_or(Err(ProposeError::Unknown))
@@ -183,9 +183,9 @@ impl Handle {
             return Err(ProposeError::TooLarge);
         }
         match self.status().space {
-            raft::Space::Ample => Ok(()),
-            raft::Space::Low if command.frees_space() => Ok(()),
-            raft::Space::Low | raft::Space::Critical => Err(ProposeError::LowOnSpace),
+            raft::DiskSpaceLevel::Ample => Ok(()),
+            raft::DiskSpaceLevel::Low if command.frees_space() => Ok(()),
+            raft::DiskSpaceLevel::Low | raft::DiskSpaceLevel::Critical => Err(ProposeError::LowOnSpace),
         }
     }
 
@@ -195,24 +195,24 @@ impl Handle {
     /// # Errors
     /// See [`ReadError`]. Retrying is always safe.
     pub async fn read_index(&self, deadline: Instant) -> Result<(), ReadError> {
-        if seeded::has(Bug::StaleRead) {
+        if seeded::is_enabled(Bug::StaleRead) {
             return Ok(());
         }
-        let mut patience = READ_INDEX_ROUND_TIMEOUT;
+        let mut timeout = READ_INDEX_ROUND_TIMEOUT;
         loop {
-            let round_ends = deadline.min(crate::clock::now() + patience);
+            let round_ends = deadline.min(crate::clock::now() + timeout);
             match tokio::time::timeout_at(round_ends, self.read_round()).await {
                 Ok(Ok(index)) => {
                     return self.wait_applied(index, deadline).await;
                 }
-                Ok(Err(ReadRound::Failed(error))) => return Err(error),
-                Ok(Err(ReadRound::Again)) => {
+                Ok(Err(ReadRoundError::Failed(error))) => return Err(error),
+                Ok(Err(ReadRoundError::Again)) => {
                     // No leader is known. Wait for a status change instead of retrying in a busy loop.
                     let mut status = self.shared.status.clone();
                     status.mark_unchanged();
                     drop(tokio::time::timeout_at(round_ends, status.changed()).await);
                 }
-                Err(_round_over) => patience *= 2,
+                Err(_round_over) => timeout *= 2,
             }
             if crate::clock::now() >= deadline {
                 return Err(self.read_timeout_error());
@@ -316,7 +316,7 @@ impl Handle {
 
     /// Count and total size in bytes of the operations that are not applied yet.
     pub fn load(&self) -> (usize, usize) {
-        self.shared.pending.load()
+        self.shared.pending.count_and_bytes()
     }
 
     /// True if three quarters of the capacity for in-flight operations is in use.
@@ -359,24 +359,28 @@ impl Handle {
         }
     }
 
-    async fn read_round(&self) -> Result<Index, ReadRound> {
+    async fn read_round(&self) -> Result<Index, ReadRoundError> {
         let id = ReadId(self.shared.reads.fetch_add(1, Ordering::Relaxed) + 1);
         let (answer, index) = oneshot::channel();
         match self.shared.requests.try_send(Request::Read { id, answer }) {
             Ok(()) => {}
-            Err(mpsc::error::TrySendError::Full(_)) => return Err(ReadRound::Failed(ReadError::Overloaded)),
-            Err(mpsc::error::TrySendError::Closed(_)) => return Err(ReadRound::Failed(ReadError::Stopping)),
+            Err(mpsc::error::TrySendError::Full(_)) => {
+                return Err(ReadRoundError::Failed(ReadError::Overloaded));
+            }
+            Err(mpsc::error::TrySendError::Closed(_)) => {
+                return Err(ReadRoundError::Failed(ReadError::Stopping));
+            }
         }
         match index.await {
             Ok(Ok(index)) => Ok(index),
-            Ok(Err(Refusal::Overloaded)) => Err(ReadRound::Failed(ReadError::Overloaded)),
-            Ok(Err(_passing)) => Err(ReadRound::Again),
-            Err(_loop_gone) => Err(ReadRound::Failed(ReadError::Stopping)),
+            Ok(Err(Refusal::Overloaded)) => Err(ReadRoundError::Failed(ReadError::Overloaded)),
+            Ok(Err(_passing)) => Err(ReadRoundError::Again),
+            Err(_loop_gone) => Err(ReadRoundError::Failed(ReadError::Stopping)),
         }
     }
 }
 
-enum ReadRound {
+enum ReadRoundError {
     Again,
     Failed(ReadError),
 }
@@ -388,7 +392,7 @@ struct AbandonGuard<'a> {
 }
 
 impl AbandonGuard<'_> {
-    fn give_up(mut self) -> ProposeError {
+    fn abandon_operation(mut self) -> ProposeError {
         match self.ticket.take() {
             Some(ticket) if self.pending.abandon(ticket) => ProposeError::NoLeader,
             _ => ProposeError::Unknown,

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;
 
-use raft::{Load, LoadTarget, Loaded};
+use raft::{Load, LoadResult, LoadTarget};
 use storage::{LogReader, ReadError, Snapshots};
 use tokio::sync::mpsc;
 
@@ -70,11 +70,11 @@ impl Loader {
     }
 }
 
-fn read(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<Loaded, ReadError> {
+fn read(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<LoadResult, ReadError> {
     match what {
         LoadTarget::Entries { range, bytes_max } => match reader.entries(range, bytes_max) {
-            Ok(entries) => Ok(Loaded::Entries(entries)),
-            Err(ReadError::Gone { .. }) => Ok(Loaded::Gone),
+            Ok(entries) => Ok(LoadResult::Entries(entries)),
+            Err(ReadError::Gone { .. }) => Ok(LoadResult::Gone),
             Err(error) => Err(error),
         },
         LoadTarget::Chunk {
@@ -83,7 +83,7 @@ fn read(reader: &LogReader, snapshots: &Snapshots, what: LoadTarget) -> Result<L
             bytes_max,
         } => {
             let chunk = snapshots.read_chunk(&meta, offset, bytes_max)?;
-            Ok(chunk.map_or(Loaded::Gone, Loaded::Chunk))
+            Ok(chunk.map_or(LoadResult::Gone, LoadResult::Chunk))
         }
     }
 }

@@ -17,10 +17,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raft::{
-    Body, Effects, EntryId, Identity, Index, Input, LoadId, Loaded, Message, NodeId, Proposal, ProposalId,
-    Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotWork, Space, Token,
+    Body, DiskSpaceLevel, Effects, EntryId, Identity, Index, Input, LoadId, LoadResult, Message, NodeId,
+    Proposal, ProposalId, Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotWork, Token,
 };
-use storage::{Completion, LogReader, LogWriter, SnapshotRejection, Snapshots, WriterHandle, WriterMetrics};
+use storage::{LogReader, LogWriter, SnapshotRejection, Snapshots, WriterEvent, WriterHandle, WriterMetrics};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
@@ -59,7 +59,7 @@ const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
 #[derive(Debug)]
 pub(super) enum NodeEvent {
     Persisted(Token),
-    Space(Space),
+    Space(DiskSpaceLevel),
     Applied {
         index: Index,
         /// Outcomes of this node's own operations in the range, by counter.
@@ -68,7 +68,7 @@ pub(super) enum NodeEvent {
     Compact(Index),
     Loaded {
         id: LoadId,
-        result: Loaded,
+        result: LoadResult,
     },
     SnapshotMade(Option<SnapshotMeta>),
     Installed(SnapshotMeta),
@@ -88,7 +88,7 @@ pub struct NodeParts {
     /// ID, incarnation and boot number (restart counter) of this node.
     pub identity: Identity,
     /// The core's state as recovered from disk.
-    pub recovered: raft::Recovered,
+    pub recovered: raft::RecoveredState,
     /// Random seed for the election timeouts.
     pub seed: u64,
     /// Reads the log.
@@ -155,7 +155,7 @@ pub struct Node {
     rounds: RoundBatcher,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
-    space: Space,
+    space: DiskSpaceLevel,
     failure: Option<String>,
     counts: Counts,
     /// The corrupt snapshot that was logged most recently.
@@ -299,7 +299,7 @@ impl Node {
             rounds: RoundBatcher::default(),
             readers: Vec::new(),
             status,
-            space: Space::Ample,
+            space: DiskSpaceLevel::Ample,
             failure: None,
             counts: Counts::default(),
             refused_snapshot: None,
@@ -317,7 +317,7 @@ impl Node {
     /// Runs the loop until shutdown begins or the node fails, then responds to all waiting callers and joins the
     /// threads. The final status contains the reason for a failure.
     pub async fn run(mut self) {
-        let stop = self.shutdown.begun();
+        let stop = self.shutdown.wait_for_signal();
         tokio::pin!(stop);
         let next_tick = sleep_until(self.ticks.next_deadline());
         tokio::pin!(next_tick);
@@ -356,14 +356,14 @@ impl Node {
     }
 
     fn run_iteration(&mut self, turn: &mut InputBatch) {
-        self.drain(turn);
-        self.step_all(turn);
+        self.drain_inputs(turn);
+        self.process_inputs(turn);
         self.execute_effects();
         self.defer_ticks_if_idle();
     }
 
     fn deliver_ticks(&mut self) {
-        let due = self.ticks.take(clock::now());
+        let due = self.ticks.take_due_ticks(clock::now());
         for _ in 0..due {
             self.tick += 1;
             if self.role.leader.is_none() {
@@ -392,7 +392,7 @@ impl Node {
             self.raft.deferrable_ticks()
         };
         let is_soon = !self.is_published && self.published_at.elapsed() < TICK;
-        if spare > 0 && (is_soon || self.pending.load().0 > 0) {
+        if spare > 0 && (is_soon || self.pending.count_and_bytes().0 > 0) {
             spare = 0;
         }
         if spare > 0 && !self.is_published {
@@ -412,7 +412,7 @@ impl Node {
     }
 
     /// Takes the remaining queued inputs, up to a limit, so that one iteration handles all of them.
-    fn drain(&mut self, turn: &mut InputBatch) {
+    fn drain_inputs(&mut self, turn: &mut InputBatch) {
         while turn.events.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(event) = self.events.try_recv()
         {
@@ -435,7 +435,7 @@ impl Node {
         }
     }
 
-    fn step_all(&mut self, turn: &mut InputBatch) {
+    fn process_inputs(&mut self, turn: &mut InputBatch) {
         self.deliver_ticks();
         self.is_published &= !turn.is_bursty() && turn.unreachable.is_empty();
         for event in turn.events.drain(..) {
@@ -567,7 +567,7 @@ impl Node {
         match request {
             Request::Propose(ticket) => {
                 if let Some(ready) = self.pending.start(ticket, self.role.term, self.tick) {
-                    self.proposals.push(proposal(ready));
+                    self.proposals.push(proposal_from_attempt(ready));
                 }
             }
             Request::Read { id, answer } => {
@@ -575,18 +575,18 @@ impl Node {
                 self.readers.push(id);
             }
             Request::Change { change, answer } => {
-                let id = self.control_id(ControlRequest::Change(answer));
+                let id = self.register_control_request(ControlRequest::Change(answer));
                 self.raft.step(Input::Change { id, change });
             }
             Request::Transfer { to, answer } => {
-                let id = self.control_id(ControlRequest::Transfer(answer));
+                let id = self.register_control_request(ControlRequest::Transfer(answer));
                 self.raft.step(Input::Transfer { id, to });
             }
             Request::Compact => self.applier.submit(ApplierTask::Compact),
         }
     }
 
-    fn control_id(&mut self, control: ControlRequest) -> ProposalId {
+    fn register_control_request(&mut self, control: ControlRequest) -> ProposalId {
         self.next_control += 1;
         let id = ProposalId(self.next_control);
         self.control.insert(id, control);
@@ -602,8 +602,9 @@ impl Node {
         let leads = self.role.role == RoleKind::Leader;
         let again = self.pending.retry(self.role.term, self.tick, leads);
         if !again.is_empty() {
-            self.raft
-                .step(Input::Propose(again.into_iter().map(proposal).collect()));
+            self.raft.step(Input::Propose(
+                again.into_iter().map(proposal_from_attempt).collect(),
+            ));
         }
     }
 
@@ -670,7 +671,7 @@ impl Node {
             self.on_outcome(outcome.id, outcome.result);
         }
         if let Some(role) = role {
-            self.on_role(role);
+            self.on_role_change(role);
         }
         if role.is_some() || configuration.is_some() {
             self.publish_status();
@@ -692,7 +693,7 @@ impl Node {
         }
     }
 
-    fn on_role(&mut self, role: RoleChange) {
+    fn on_role_change(&mut self, role: RoleChange) {
         tracing::info!(
             node = self.identity.id.0,
             term = role.term.0,
@@ -792,15 +793,15 @@ impl InputBatch {
 
 /// Formats a panic as a failure reason. A panic is a failed assertion, which means a bug in the server.
 pub(super) fn panic_reason(what: &str, panic: &(dyn Any + Send)) -> String {
-    let said = panic
+    let output = panic
         .downcast_ref::<String>()
         .map(String::as_str)
         .or_else(|| panic.downcast_ref::<&str>().copied())
         .unwrap_or("no message");
-    format!("internal error in {what} ({said}): restart the node and report this bug")
+    format!("internal error in {what} ({output}): restart the node and report this bug")
 }
 
-fn proposal(ready: ReadyAttempt) -> Proposal {
+fn proposal_from_attempt(ready: ReadyAttempt) -> Proposal {
     Proposal {
         id: ready.id,
         payload: ready.payload,
@@ -816,15 +817,15 @@ fn start_log(
 ) -> std::io::Result<WriterHandle> {
     writer.start(move |completion| {
         let event = match completion {
-            Completion::Persisted { token, then_send } => {
+            WriterEvent::Persisted { token, then_send } => {
                 for (to, message) in then_send {
                     transport.send(to, message);
                 }
                 NodeEvent::Persisted(token)
             }
-            Completion::SnapshotRefused { meta, reason } => NodeEvent::SnapshotRefused { meta, reason },
-            Completion::Space(space) => NodeEvent::Space(space),
-            Completion::Failed(error) => NodeEvent::Failed(format!("raft log error: {error}")),
+            WriterEvent::SnapshotRefused { meta, reason } => NodeEvent::SnapshotRefused { meta, reason },
+            WriterEvent::Space(space) => NodeEvent::Space(space),
+            WriterEvent::Failed(error) => NodeEvent::Failed(format!("raft log error: {error}")),
         };
         send_event(&events, event);
     })
@@ -864,7 +865,7 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
                 open.send_replace(true);
                 // Keep the channel open until the node stops, since a waiting writer treats a closed channel as a
                 // failure.
-                shutdown.begun().await;
+                shutdown.wait_for_signal().await;
                 return;
             }
             // The node is stopping or has failed, so no retry can succeed.

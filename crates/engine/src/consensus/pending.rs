@@ -86,18 +86,18 @@ const FORWARD_LOST_TICKS: u64 = 50;
 
 /// Attempt and reader IDs consist of 19 bits of the boot number above a 44-bit counter. They stay below the IDs of
 /// control requests, which have bit 63 set.
-const NUMBER_BITS: u32 = 44;
-const BOOT_BITS: u32 = 19;
+const ID_COUNTER_BITS: u32 = 44;
+const ID_BOOT_NUMBER_BITS: u32 = 19;
 
 /// Base value for the attempt and reader IDs of this process, so that a late response meant for an earlier process
 /// matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits differs. A new
 /// incarnation counts its boots from 1 again, so the lower bits start at a number derived from the incarnation.
 pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
-    let boot = boot.0 & ((1 << BOOT_BITS) - 1);
+    let boot = boot.0 & ((1 << ID_BOOT_NUMBER_BITS) - 1);
     // The upper bits of a product with an odd number depend on all bits of the incarnation. One bit stays free, so
     // that at least half of the numbers are left for counting.
-    let start = incarnation.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - NUMBER_BITS + 1);
-    boot << NUMBER_BITS | start
+    let start = incarnation.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - ID_COUNTER_BITS + 1);
+    boot << ID_COUNTER_BITS | start
 }
 
 impl PendingOperations {
@@ -160,7 +160,7 @@ impl PendingOperations {
         let again: Vec<u64> = inner
             .operations
             .iter()
-            .filter(|(_, operation)| operation.is_due(term, tick, self_leads))
+            .filter(|(_, operation)| operation.needs_attempt(term, tick, self_leads))
             .map(|(counter, _)| *counter)
             .collect();
         again
@@ -176,7 +176,7 @@ impl PendingOperations {
         if let Some(operation) = counter.and_then(|counter| inner.operations.get_mut(&counter)) {
             operation.attempt = Attempt::Appended { term };
         }
-        if seeded::has(Bug::LostAck)
+        if seeded::is_enabled(Bug::LostAck)
             && let Some(counter) = counter
             && let Some(Operation { essential: false, .. }) = inner.operations.get(&counter)
         {
@@ -253,7 +253,7 @@ impl PendingOperations {
     }
 
     /// Count and total size in bytes of the operations in flight.
-    pub(crate) fn load(&self) -> (usize, usize) {
+    pub(crate) fn count_and_bytes(&self) -> (usize, usize) {
         let inner = self.lock();
         (inner.operations.len(), inner.bytes)
     }
@@ -302,7 +302,7 @@ impl Inner {
 }
 
 impl Operation {
-    fn is_due(&self, term: Term, tick: u64, self_leads: bool) -> bool {
+    fn needs_attempt(&self, term: Term, tick: u64, self_leads: bool) -> bool {
         match self.attempt {
             Attempt::None => true,
             Attempt::Appended { term: appended } => appended < term,
@@ -323,7 +323,7 @@ mod tests {
 
     const TERM: Term = Term(3);
 
-    fn identity_with(incarnation: u64, boot: u64) -> Identity {
+    fn test_identity(incarnation: u64, boot: u64) -> Identity {
         Identity {
             id: raft::NodeId(1),
             incarnation: Incarnation(incarnation),
@@ -331,28 +331,28 @@ mod tests {
         }
     }
 
-    fn pending() -> (
+    fn pending_operation_fixture() -> (
         PendingOperations,
         OperationTicket,
         oneshot::Receiver<Result<Outcome, ProposeError>>,
     ) {
-        let pending = PendingOperations::new(&identity_with(1, 7));
+        let pending = PendingOperations::new(&test_identity(1, 7));
         let (ticket, outcome) = pending.register(false, |_, _| Bytes::from_static(b"x")).unwrap();
         (pending, ticket, outcome)
     }
 
     #[test]
     fn rejected_first_attempt_is_definite_failure() {
-        let (pending, ticket, mut outcome) = pending();
+        let (pending, ticket, mut outcome) = pending_operation_fixture();
         let ready = pending.start(ticket, TERM, 0).unwrap();
         pending.on_rejected(ready.id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Overloaded));
-        assert_eq!(pending.load(), (0, 0));
+        assert_eq!(pending.count_and_bytes(), (0, 0));
     }
 
     #[test]
     fn rejection_after_lost_attempt_is_unknown() {
-        let (pending, ticket, mut outcome) = pending();
+        let (pending, ticket, mut outcome) = pending_operation_fixture();
         let _lost = pending.start(ticket, TERM, 0).unwrap();
         let again = pending.retry(TERM.next(), 1, false);
         pending.on_rejected(again[0].id, Refusal::Overloaded);
@@ -361,7 +361,7 @@ mod tests {
 
     #[test]
     fn transient_rejection_waits_for_next_leader() {
-        let (pending, ticket, mut outcome) = pending();
+        let (pending, ticket, mut outcome) = pending_operation_fixture();
         let first = pending.start(ticket, TERM, 0).unwrap();
         pending.on_rejected(first.id, Refusal::NoLeader);
         assert!(outcome.try_recv().is_err());
@@ -370,13 +370,13 @@ mod tests {
     }
 
     #[test]
-    fn rejection_for_other_boot_is_ignored() {
-        let (pending, ticket, mut outcome) = pending();
+    fn rejection_meant_for_previous_process_is_ignored() {
+        let (pending, ticket, mut outcome) = pending_operation_fixture();
         let ready = pending.start(ticket, TERM, 0).unwrap();
         // The cases: an earlier boot of this incarnation, then two other incarnations, whose boot numbers start from 1
         // again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
-            let other = PendingOperations::new(&identity_with(incarnation, boot));
+            let other = PendingOperations::new(&test_identity(incarnation, boot));
             let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();
             let old = other.start(old_ticket, TERM, 0).unwrap();
             assert_ne!(old.id, ready.id);
@@ -389,14 +389,14 @@ mod tests {
 
     #[test]
     fn abandoning_unsent_operation_is_definite_failure() {
-        let (pending, ticket, _outcome) = pending();
+        let (pending, ticket, _outcome) = pending_operation_fixture();
         assert!(pending.abandon(ticket));
-        assert_eq!(pending.load(), (0, 0));
+        assert_eq!(pending.count_and_bytes(), (0, 0));
     }
 
     #[test]
     fn forwarded_attempt_is_retried_with_backoff() {
-        let (pending, ticket, _outcome) = pending();
+        let (pending, ticket, _outcome) = pending_operation_fixture();
         let _first = pending.start(ticket, TERM, 0).unwrap();
         assert!(pending.retry(TERM, FORWARD_LOST_TICKS - 1, false).is_empty());
         assert_eq!(pending.retry(TERM, FORWARD_LOST_TICKS, false).len(), 1);
@@ -406,7 +406,7 @@ mod tests {
 
     #[test]
     fn watermark_is_oldest_operation_in_flight() {
-        let (pending, ticket, _outcome) = pending();
+        let (pending, ticket, _outcome) = pending_operation_fixture();
         let mut seen = (0, 0);
         let (_second, _waiting) = pending
             .register(false, |counter, watermark| {
@@ -427,7 +427,7 @@ mod tests {
 
     #[test]
     fn close_reports_known_outcome_to_every_writer() {
-        let (pending, ticket, mut under_way) = pending();
+        let (pending, ticket, mut under_way) = pending_operation_fixture();
         let _ready = pending.start(ticket, TERM, 0).unwrap();
         let (_second, mut waiting) = pending.register(false, |_, _| Bytes::new()).unwrap();
         pending.close(&ProposeError::Stopping);

@@ -19,7 +19,7 @@ pub(super) const MESSAGES_MAX: usize = 4_096;
 pub(super) const MESSAGES_BYTES_MAX: usize = 64 << 20;
 
 /// Approximate memory usage of a message without its payload.
-const MESSAGE_BYTES: usize = 128;
+const MESSAGE_BASE_BYTES: usize = 128;
 
 /// Receives the peer messages for the node loop.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl Inbox {
     /// Queues messages from an authenticated member. Returns false if they were dropped because the queue is full.
     #[must_use]
     pub fn deliver(&self, messages: Vec<Message>) -> bool {
-        let bytes = messages.iter().map(bytes).sum::<usize>();
+        let bytes = messages.iter().map(message_memory_bytes).sum::<usize>();
         let count = messages.len() as u64;
         let before = self.load.bytes.fetch_add(bytes, Relaxed);
         // If the queue is empty, a batch of any size is accepted: its memory is already allocated.
@@ -68,14 +68,14 @@ impl Inbox {
     }
 
     /// Reports that messages to a member may have been lost.
-    pub fn unreachable(&self, peer: NodeId) {
+    pub fn report_unreachable(&self, peer: NodeId) {
         // If the queue is full, the report may be dropped: the core detects missing responses on its own.
         let _full = self.unreachable.try_send(peer);
     }
 }
 
 /// Approximate memory usage of a message.
-fn bytes(message: &Message) -> usize {
+fn message_memory_bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
         Body::Snapshot(chunk) => chunk.data.len(),
@@ -88,7 +88,7 @@ fn bytes(message: &Message) -> usize {
         Body::ReadIndexReply(reply) => reply.ids.len() * 8,
         _ => 0,
     };
-    payload + MESSAGE_BYTES
+    payload + MESSAGE_BASE_BYTES
 }
 
 /// References to the queues, from which their lengths are read on demand.
@@ -156,11 +156,11 @@ pub(super) fn queued_count<T>(queue: &mpsc::Sender<T>) -> usize {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use raft::{Boot, Incarnation, Proposal, ProposalId, Sender, Space, Term};
+    use raft::{Boot, DiskSpaceLevel, Incarnation, Proposal, ProposalId, Sender, Term};
 
     use super::*;
 
-    fn forward(payload_bytes: usize) -> Vec<Message> {
+    fn forwarded_proposal_messages(payload_bytes: usize) -> Vec<Message> {
         let proposal = Proposal {
             id: ProposalId(1),
             payload: Bytes::from(vec![0; payload_bytes]),
@@ -172,7 +172,7 @@ mod tests {
                 incarnation: Incarnation(2),
                 boot: Boot(1),
                 suspicion: None,
-                space: Space::Ample,
+                space: DiskSpaceLevel::Ample,
             },
             term: Term(1),
             body: Body::Forward(vec![proposal]),
@@ -192,20 +192,20 @@ mod tests {
             load: Arc::clone(&load),
         };
         let mut taken = 0;
-        while inbox.deliver(forward(1 << 20)) {
+        while inbox.deliver(forwarded_proposal_messages(1 << 20)) {
             taken += 1;
             assert!(taken < MESSAGES_MAX, "nothing bounds the bytes");
         }
         assert_eq!(taken, 63, "with what each takes besides its payload");
         assert_eq!(load.dropped.load(Relaxed), 1);
         load.on_dequeued(&queue.recv().await.expect("a batch"));
-        assert!(inbox.deliver(forward(1 << 20)));
+        assert!(inbox.deliver(forwarded_proposal_messages(1 << 20)));
         while let Ok(batch) = queue.try_recv() {
             load.on_dequeued(&batch);
         }
         assert_eq!(load.bytes.load(Relaxed), 0);
         assert!(
-            inbox.deliver(forward(MESSAGES_BYTES_MAX)),
+            inbox.deliver(forwarded_proposal_messages(MESSAGES_BYTES_MAX)),
             "one alone is always taken"
         );
     }

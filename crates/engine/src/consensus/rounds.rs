@@ -15,17 +15,17 @@ use tokio::time::Instant;
 
 /// Batch size at which writes are appended without waiting. Such a batch amortizes the cost of a round well, and
 /// waiting longer would leave the disks idle.
-const WRITES_MAX: usize = 64;
+const ROUND_WRITES_MAX: usize = 64;
 
 /// Maximum time that a write waits for earlier ones to be committed.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
 
 /// Minimum number of writes in a large round.
-const LARGE_WRITES: usize = 8;
+const LARGE_ROUND_WRITES_MIN: usize = 8;
 
 /// Maximum time to wait for the writers of a large round to write again. The wait is otherwise twice the duration of
 /// the round.
-const RETURN_WAIT: Duration = Duration::from_millis(8);
+const NEXT_WRITE_WAIT_MAX: Duration = Duration::from_millis(8);
 
 /// Batching state of a leader.
 #[derive(Debug, Default)]
@@ -53,11 +53,11 @@ impl RoundBatcher {
             && !is_committing
         {
             self.phase = match writes {
-                ..LARGE_WRITES => Phase::Idle,
+                ..LARGE_ROUND_WRITES_MIN => Phase::Idle,
                 // The leader does not wait for the slowest quarter of the writers.
                 _ => Phase::Expecting {
                     writes: gathered + writes * 3 / 4,
-                    until: now + ((now - since) * 2).min(RETURN_WAIT),
+                    until: now + ((now - since) * 2).min(NEXT_WRITE_WAIT_MAX),
                 },
             };
         }
@@ -70,7 +70,7 @@ impl RoundBatcher {
             Phase::Expecting { writes, .. } => gathered < writes,
             Phase::Idle | Phase::Committing { .. } => is_committing,
         };
-        if wants_more && gathered < WRITES_MAX && self.next_deadline().is_some_and(|end| now < end) {
+        if wants_more && gathered < ROUND_WRITES_MAX && self.next_deadline().is_some_and(|end| now < end) {
             return false;
         }
         let earlier = match self.phase {
@@ -79,7 +79,7 @@ impl RoundBatcher {
         };
         self.gathers_since = None;
         self.phase = Phase::Committing {
-            writes: (earlier + gathered).min(2 * WRITES_MAX),
+            writes: (earlier + gathered).min(2 * ROUND_WRITES_MAX),
             since: now,
         };
         true
@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(rounds.next_deadline(), Some(at(8)));
         assert!(rounds.is_due(1, true, at(8)), "members that are far away");
         assert_eq!(rounds.next_deadline(), None);
-        assert!(rounds.is_due(WRITES_MAX, true, at(9)));
+        assert!(rounds.is_due(ROUND_WRITES_MAX, true, at(9)));
     }
 
     #[test]

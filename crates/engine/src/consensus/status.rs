@@ -1,6 +1,6 @@
 //! Status of the node, for health checks, metrics and the console.
 
-use raft::{Boot, Conflict, Identity, NodeId, RoleKind, Space, Status};
+use raft::{Boot, Conflict, DiskSpaceLevel, Identity, NodeId, RoleKind, Status};
 
 /// Point-in-time status of the node, replaced on every role change and every tick.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub struct NodeStatus {
     /// Status of the raft core.
     pub raft: Status,
     /// Free space on the data volume.
-    pub space: Space,
+    pub space: DiskSpaceLevel,
     /// The reason for the node's failure, if any. A failed node serves only reads and is about to stop.
     pub failure: Option<String>,
     /// Events counted since the process started.
@@ -42,7 +42,7 @@ impl NodeStatus {
         NodeStatus {
             identity,
             raft: Status::default(),
-            space: Space::Ample,
+            space: DiskSpaceLevel::Ample,
             failure: None,
             counts: Counts::default(),
         }
@@ -55,7 +55,7 @@ impl NodeStatus {
 
     /// True if this node has too little disk space to append any entry.
     pub fn is_full(&self) -> bool {
-        self.space == Space::Critical
+        self.space == DiskSpaceLevel::Critical
     }
 
     /// Leader of the current term, if known.

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raft::{
-    Body, Boot, Configuration, EntryId, Incarnation, Index, Member, Message, NodeId, Refusal, Sender, Space,
-    Term, VoteRequest,
+    Body, Boot, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, Message, NodeId, Refusal,
+    Sender, Term, VoteRequest,
 };
 use storage::{ClusterId, DataDir, Options, Volume};
 
@@ -46,8 +46,8 @@ struct RunningNode {
 impl RunningNode {
     /// Starts node 1 of a cluster with these voters.
     fn start(voters: &[u64], on_change: impl FnMut(Vec<Event>) + Send + 'static) -> RunningNode {
-        let folder = tempfile::tempdir().unwrap();
-        let opened = open(folder.path(), voters);
+        let dir = tempfile::tempdir().unwrap();
+        let opened = open_storage(dir.path(), voters);
         let (state, _) = State::open(opened.tables.clone()).unwrap();
         let (stub, shutdown) = (Arc::new(StubTransport::default()), Shutdown::new());
         let (node, handle, inbox) = Node::start(NodeParts {
@@ -71,7 +71,7 @@ impl RunningNode {
             inbox,
             stub,
             shutdown,
-            _folder: folder,
+            _folder: dir,
         }
     }
 
@@ -88,7 +88,7 @@ impl RunningNode {
             .await
     }
 
-    async fn failure(&self) -> String {
+    async fn wait_for_failure(&self) -> String {
         let mut status = self.handle.status_changes();
         let failed = status.wait_for(|status: &Arc<NodeStatus>| status.failure.is_some());
         let status = tokio::time::timeout(TEST_TIMEOUT, failed)
@@ -100,11 +100,11 @@ impl RunningNode {
 
     async fn stop(self) {
         self.shutdown.begin();
-        assert!(self.shutdown.drained(TEST_TIMEOUT).await);
+        assert!(self.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
     }
 }
 
-fn open(folder: &Path, voters: &[u64]) -> storage::OpenedStorage {
+fn open_storage(dir: &Path, voters: &[u64]) -> storage::OpenedStorage {
     let members = voters.iter().map(|id| {
         let member = Member {
             id: NodeId(*id),
@@ -118,11 +118,10 @@ fn open(folder: &Path, voters: &[u64]) -> storage::OpenedStorage {
         voters: voters.iter().copied().map(NodeId).collect(),
         ..Configuration::default()
     };
-    let mut folder = DataDir::open(folder).unwrap();
-    folder
-        .begin(NodeId(1), Incarnation(1), Some(ClusterId(7)))
+    let mut dir = DataDir::open(dir).unwrap();
+    dir.begin_init(NodeId(1), Incarnation(1), Some(ClusterId(7)))
         .unwrap();
-    folder.finish(ClusterId(7), Some(&configuration)).unwrap();
+    dir.finish_init(ClusterId(7), Some(&configuration)).unwrap();
     let roomy = Volume {
         free_bytes: 1 << 40,
         total_bytes: 1 << 41,
@@ -131,7 +130,7 @@ fn open(folder: &Path, voters: &[u64]) -> storage::OpenedStorage {
         space_probe: Some(Arc::new(move || Ok(roomy))),
         ..Options::default()
     };
-    folder.start(options).unwrap()
+    dir.start(options).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -156,7 +155,7 @@ async fn state_machine_panic_fails_node() {
         matches!(unanswered, Err(ProposeError::Unknown)),
         "it was applied, and nobody was left to say so: {unanswered:?}"
     );
-    let reason = node.failure().await;
+    let reason = node.wait_for_failure().await;
     assert!(
         reason.contains("state machine") && reason.contains("a seeded fault"),
         "{reason}"
@@ -177,7 +176,7 @@ async fn core_panic_fails_node() {
             incarnation: Incarnation(2),
             boot: Boot(1),
             suspicion: None,
-            space: Space::Ample,
+            space: DiskSpaceLevel::Ample,
         },
         term: Term(1),
         body: Body::PreVote(VoteRequest {
@@ -190,7 +189,7 @@ async fn core_panic_fails_node() {
         }),
     };
     assert!(node.inbox.deliver(vec![question]));
-    let reason = node.failure().await;
+    let reason = node.wait_for_failure().await;
     assert!(
         reason.contains("the raft core") && reason.contains("a message to 2"),
         "{reason}"

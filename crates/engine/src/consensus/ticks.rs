@@ -1,7 +1,7 @@
 //! The tick source of the raft core.
 //!
 //! While there is work, the loop delivers a tick every 20 ms. When idle, it sleeps through the ticks that would have no
-//! effect ([`raft::Raft::spare_ticks`]), and delivers them with its next input.
+//! effect ([`raft::Raft::ticks_before_expiry`]), and delivers them with its next input.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ impl Ticks {
     ///
     /// After the process was suspended, only the expected ticks are delivered. The others would arrive in a burst, and
     /// depose a healthy leader before its messages are read.
-    pub(super) fn take(&mut self, now: Instant) -> u32 {
+    pub(super) fn take_due_ticks(&mut self, now: Instant) -> u32 {
         let passed = now.saturating_duration_since(self.last).as_millis() / TICK.as_millis();
         let expected = self.spare + 1;
         let due = u32::try_from(passed).map_or(expected, |passed| passed.min(expected));
@@ -59,7 +59,11 @@ mod tests {
         let at = |ms: u64| start + Duration::from_millis(ms);
         let mut ticks = Ticks::new(start);
         assert_eq!(
-            (ticks.take(at(19)), ticks.take(at(20)), ticks.take(at(21))),
+            (
+                ticks.take_due_ticks(at(19)),
+                ticks.take_due_ticks(at(20)),
+                ticks.take_due_ticks(at(21))
+            ),
             (0, 1, 0)
         );
         assert_eq!(
@@ -67,15 +71,15 @@ mod tests {
             at(40),
             "a little late: the next one is not"
         );
-        assert_eq!(ticks.take(at(10_000)), 1, "the process was suspended");
+        assert_eq!(ticks.take_due_ticks(at(10_000)), 1, "the process was suspended");
         assert_eq!(ticks.next_deadline(), at(10_020));
 
         ticks.defer(4);
         assert_eq!(ticks.next_deadline(), at(10_100));
-        assert_eq!(ticks.take(at(10_065)), 3, "another input came before");
+        assert_eq!(ticks.take_due_ticks(at(10_065)), 3, "another input came before");
         ticks.defer(4);
         assert_eq!(ticks.next_deadline(), at(10_160));
-        assert_eq!(ticks.take(at(20_000)), 5);
+        assert_eq!(ticks.take_due_ticks(at(20_000)), 5);
         ticks.defer(0);
         assert_eq!(ticks.next_deadline(), at(20_020));
     }

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::node::{Discovery, DiscoveryState};
 use super::wire;
-use domain::distro::{GRACE_MS, Message};
+use domain::distro::{GRACE_PERIOD_MS, Message};
 use domain::naming::{Batch, Origin, Registry, Revision};
 
 /// Interval between writes on a single node.
@@ -31,13 +31,13 @@ const CLUSTER_SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Polling interval while there are no known changes.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of changes per frame of the file. Each frame is read from the registry in one lock acquisition.
-const BATCH_COUNT: usize = 256;
+const CHANGES_PER_FRAME_MAX: usize = 256;
 /// Maximum number of batches restored per lock acquisition; this takes about 8 ms.
 const RESTORE_BATCHES_PER_LOCK: usize = 16;
 /// The file is rewritten when it exceeds twice its size after the last rewrite, plus this many bytes. It is not
 /// rewritten while at least half of its changes are still valid, for example when instances are only added: that would
 /// save little.
-const SLACK_BYTES: u64 = 4 << 20;
+const REWRITE_SLACK_BYTES: u64 = 4 << 20;
 /// Retry delay after a disk error, in milliseconds.
 const RETRY_DELAY_MS: u64 = 10_000;
 /// Maximum age of saved records, in milliseconds. Older ones are ignored.
@@ -115,7 +115,7 @@ impl RecordFileWriter {
             known: Revision::default(),
             whole_bytes: 0,
             changes: 0,
-            anew_ms: now_ms + GRACE_MS,
+            anew_ms: now_ms + GRACE_PERIOD_MS,
             failed: false,
         };
         (keeper, found)
@@ -142,10 +142,10 @@ impl RecordFileWriter {
                 None
             }
         };
-        node.lock().distro.set_persisted(kept);
+        node.lock().distro.set_persisted_revision(kept);
     }
 
-    fn is_due(&self, node: &Discovery) -> bool {
+    fn is_save_due(&self, node: &Discovery) -> bool {
         let read =
             |registry: &Registry, now_ms| (registry.local_origin(), registry.newest_revision(), now_ms);
         let (me, newest, now_ms) = node.with_registry(read);
@@ -169,7 +169,9 @@ impl RecordFileWriter {
         };
         loop {
             let known = self.known;
-            let Some(batch) = node.with_registry(|registry, _| registry.batch(known, BATCH_COUNT)) else {
+            let Some(batch) =
+                node.with_registry(|registry, _| registry.change_batch(known, CHANGES_PER_FRAME_MAX))
+            else {
                 // The registry no longer remembers some removals that are missing from the file.
                 file = self.rewrite(node)?;
                 break;
@@ -187,25 +189,25 @@ impl RecordFileWriter {
 
     /// True if a large part of the file is outdated.
     fn needs_rewrite(&self, file: &FrameFile, node: &Discovery) -> bool {
-        let is_longer = file.bytes() > 2 * self.whole_bytes + SLACK_BYTES;
-        is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.own_records())
+        let is_longer = file.size_bytes() > 2 * self.whole_bytes + REWRITE_SLACK_BYTES;
+        is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.own_record_count())
     }
 
     fn rewrite(&mut self, node: &Discovery) -> io::Result<FrameFile> {
-        let mut file = FrameFile::draft(&self.path)?;
+        let mut file = FrameFile::create_replacement(&self.path)?;
         let all = node.with_registry(|registry, _| registry.newest_revision());
         let mut known = Revision::default();
         self.changes = 0;
         while known < all {
-            let batch =
-                node.with_registry(|registry, _| registry.initial_sync_batch(known, all, BATCH_COUNT));
+            let batch = node
+                .with_registry(|registry, _| registry.initial_sync_batch(known, all, CHANGES_PER_FRAME_MAX));
             known = batch.through;
             self.changes += batch.deltas.len();
             append(&mut file, batch)?;
         }
-        file.publish()?;
+        file.replace_original()?;
         self.known = all;
-        self.whole_bytes = file.bytes();
+        self.whole_bytes = file.size_bytes();
         self.anew_ms = u64::MAX;
         Ok(file)
     }
@@ -228,7 +230,9 @@ impl Discovery {
     /// # Cancel safety
     /// Changes that were not written yet may be lost.
     pub async fn run_save_loop(self: Arc<Self>) {
-        self.lock().distro.set_persisted(Some(Revision::default()));
+        self.lock()
+            .distro
+            .set_persisted_revision(Some(Revision::default()));
         loop {
             tokio::select! {
                 () = self.unsaved.notified() => {}
@@ -240,7 +244,7 @@ impl Discovery {
                 CLUSTER_SAVE_INTERVAL
             };
             sleep(every).await;
-            if !self.lock_record_writer().is_due(&self) {
+            if !self.lock_record_writer().is_save_due(&self) {
                 continue;
             }
             let this = Arc::clone(&self);
@@ -249,7 +253,7 @@ impl Discovery {
                 tracing::error!(
                     "stopped saving instances for the next start because the thread panicked: please report this bug"
                 );
-                self.lock().distro.set_persisted(None);
+                self.lock().distro.set_persisted_revision(None);
                 return;
             }
         }
@@ -258,7 +262,7 @@ impl Discovery {
     /// Writes all changes that are missing from the file, if there are any. Blocks.
     pub(super) fn save_now(&self) {
         let mut keeper = self.lock_record_writer();
-        if keeper.is_due(self) {
+        if keeper.is_save_due(self) {
             keeper.save_changes(self);
         }
     }
@@ -269,13 +273,13 @@ impl Discovery {
         if shared.last_known.is_empty() || shared.distro.is_loading() {
             return false;
         }
-        if !shared.distro.awaits_clients(now_ms) {
+        if !shared.distro.is_waiting_for_clients(now_ms) {
             shared.last_known = SavedRecords::new();
             return false;
         }
         let count = shared.last_known.len().min(RESTORE_BATCHES_PER_LOCK);
         for batch in shared.last_known.drain(..count) {
-            if let Err(error) = shared.registry.apply(now_ms, batch) {
+            if let Err(error) = shared.registry.apply_batch(now_ms, batch) {
                 tracing::warn!(
                     %error,
                     "failed to restore some instances saved by the previous run: they are missing until their \

@@ -42,13 +42,13 @@ impl PendingForwards {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn opened(&self, peer: NodeId, link: Link) {
+    fn on_link_opened(&self, peer: NodeId, link: Link) {
         self.lock().links.insert(peer.0, link);
     }
 
     /// Called when a stream was closed. Operations sent on it will get no response, so their callers are woken
     /// immediately.
-    fn closed(&self, peer: NodeId, link: LinkId) {
+    fn on_link_closed(&self, peer: NodeId, link: LinkId) {
         let mut waiting = self.lock();
         if waiting.links.get(&peer.0).is_some_and(|open| open.id() == link) {
             waiting.links.remove(&peer.0);
@@ -131,9 +131,9 @@ impl Discovery {
     ///
     /// # Cancel safety
     /// If the future is dropped, the operation may still be executed; its result is discarded.
-    pub async fn handle(&self, operation: InstanceOperation) -> OperationResult {
-        let (to, asked, above) = self.route(&operation);
-        if to == self.node() {
+    pub async fn handle_operation(&self, operation: InstanceOperation) -> OperationResult {
+        let (to, asked, above) = self.route_operation(&operation);
+        if to == self.node_id() {
             return self.execute(operation);
         }
         let Some(mut under_way) = self.forwards.send(to, asked, above, &operation) else {
@@ -191,7 +191,7 @@ impl Discovery {
         Ok(())
     }
 
-    fn on_forwarded(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
+    fn on_forward_frame(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
         match wire::decode_forward(frame).map_err(|error| MalformedFrame(error.to_string()))? {
             // A message kind that only newer versions know. The sender gets no response and executes the operation
             // locally.
@@ -219,9 +219,9 @@ impl Discovery {
         Ok(())
     }
 
-    fn opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
+    fn on_link_opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
         if kind == LinkKind::Forward {
-            return self.forwards.opened(peer, link);
+            return self.forwards.on_link_opened(peer, link);
         }
         let mut shared = self.lock();
         let this = &mut *shared;
@@ -234,9 +234,9 @@ impl Discovery {
         self.flush_messages(this);
     }
 
-    fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
+    fn on_link_closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
         if kind == LinkKind::Forward {
-            return self.forwards.closed(peer, link);
+            return self.forwards.on_link_closed(peer, link);
         }
         let mut shared = self.lock();
         if shared.links.get(&peer.0).is_some_and(|open| open.id() == link) {
@@ -258,13 +258,13 @@ impl DiscoveryLinkService {
 }
 
 impl LinkService for DiscoveryLinkService {
-    fn opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
+    fn on_link_opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
         if let Some(discovery) = self.0.upgrade() {
-            discovery.opened(kind, peer, link);
+            discovery.on_link_opened(kind, peer, link);
         }
     }
 
-    fn received(
+    fn on_frame_received(
         &self,
         kind: LinkKind,
         peer: NodeId,
@@ -274,19 +274,19 @@ impl LinkService for DiscoveryLinkService {
         match (self.0.upgrade(), kind) {
             (None, _) => Ok(()),
             (Some(discovery), LinkKind::Distro) => discovery.on_message(peer, link, frame),
-            (Some(discovery), LinkKind::Forward) => discovery.on_forwarded(peer, link, frame),
+            (Some(discovery), LinkKind::Forward) => discovery.on_forward_frame(peer, link, frame),
         }
     }
 
-    fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
+    fn on_link_closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
         if let Some(discovery) = self.0.upgrade() {
-            discovery.closed(kind, peer, link);
+            discovery.on_link_closed(kind, peer, link);
         }
     }
 
     fn was_suspended(&self, kind: LinkKind) -> bool {
         let discovery = self.0.upgrade();
-        discovery.is_some_and(|discovery| discovery.was_suspended_for(kind))
+        discovery.is_some_and(|discovery| discovery.was_suspended_for_link_kind(kind))
     }
 }
 

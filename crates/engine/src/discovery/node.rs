@@ -21,11 +21,13 @@ use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
 use crate::error::{Error, Result};
-use domain::distro::{CLOCK_START_MS, Distro, DistroStats, GRACE_MS, REDO_MS, responsible};
+use domain::distro::{
+    CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, responsible_member,
+};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Clocks, Delta, HeartbeatResult, Instance, Kind, Origin, Owner, Registration, Registry,
-    RegistryEvent, Replicated, Stamp, StampClock, WrongKind,
+    BUCKET_COUNT, Clocks, Delta, HeartbeatResult, Instance, InstanceKindMismatch, Kind, Origin, Owner,
+    Registration, Registry, RegistryEvent, ReplicatedNamingValue, Stamp, StampClock,
 };
 use domain::seeded::{self, Bug};
 
@@ -39,17 +41,17 @@ const IDLE_TICK: Duration = Duration::from_millis(500);
 const SEND_BATCH_DELAY: Duration = Duration::from_millis(10);
 /// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
 /// 10 s.
-const SWEEP_MS: u64 = 10_000 / BUCKETS as u64;
+const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
 /// Maximum number of buckets swept in one step after a pause.
-const SWEEP_COUNT: u64 = 16;
+const SWEEP_BUCKETS_MAX: u64 = 16;
 /// Duration of a suspension after which other nodes may have dropped this node's records, in milliseconds.
-const SUSPENSION_MAX_MS: u64 = GRACE_MS - 5_000;
+const SUSPENSION_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
 
 /// Called with the events of each change, in order. It is called under the lock, so it must not block.
-pub type OnEvents = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
+pub type RegistryEventCallback = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
 
 /// Reads all naming data from the replicated state. Blocks.
-pub type ReadNamingRows = Box<dyn Fn() -> Result<Vec<Replicated>> + Send + Sync>;
+pub type ReadNamingRows = Box<dyn Fn() -> Result<Vec<ReplicatedNamingValue>> + Send + Sync>;
 
 /// Closes all client connections, because this node has lost their registrations.
 pub type DisconnectClients = Box<dyn Fn() + Send + Sync>;
@@ -61,7 +63,7 @@ pub struct DiscoveryParts {
     /// The data directory. It contains the high-water mark of the logical timestamps.
     pub folder: PathBuf,
     /// Receives events.
-    pub on_events: OnEvents,
+    pub on_events: RegistryEventCallback,
     /// Reads the replicated state.
     pub rows: ReadNamingRows,
     /// Limits the memory of instances and cached responses.
@@ -79,7 +81,7 @@ pub enum Readiness {
     AwaitingClients,
     /// Like [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
     /// instances can be served. An empty service may have instances that have not registered again yet
-    /// ([`Discovery::readiness_of`]).
+    /// ([`Discovery::service_readiness`]).
     Provisional,
 }
 
@@ -91,7 +93,7 @@ pub struct Discovery {
     changed: Notify,
     /// Wakes the task that saves records.
     pub(super) unsaved: Notify,
-    on_events: OnEvents,
+    on_events: RegistryEventCallback,
     pub(super) rows: ReadNamingRows,
     hang_up: OnceLock<DisconnectClients>,
     reserve: Mutex<StampWatermark>,
@@ -140,7 +142,7 @@ impl DiscoveryState {
         if self.distro.is_loading() || !matches!(self.fed, RowLoadState::Yes) {
             return Readiness::Loading;
         }
-        if !self.distro.awaits_clients(now_ms) {
+        if !self.distro.is_waiting_for_clients(now_ms) {
             return Readiness::Ready;
         }
         // In a cluster, this node has restored only its own part of the records.
@@ -155,10 +157,11 @@ impl DiscoveryState {
     /// override the newer one. The instance is treated as unknown instead, and the client registers again with complete
     /// data.
     fn may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
-        let outdated =
-            |origin: Origin| origin != self.registry.local_origin() && !self.distro.is_connected_to(origin);
+        let outdated = |origin: Origin| {
+            origin != self.registry.local_origin() && !self.distro.is_origin_connected(origin)
+        };
         !self.is_single_node()
-            && self.distro.awaits_clients(now_ms)
+            && self.distro.is_waiting_for_clients(now_ms)
             && self
                 .registry
                 .winning_origin(&operation.service, &operation.endpoint)
@@ -166,21 +169,21 @@ impl DiscoveryState {
     }
 
     /// The member that handles the HTTP writes of a service.
-    fn responsible(&self, service: &ServiceKey) -> u64 {
-        responsible(service, self.distro.live_members()).unwrap_or(self.registry.local_origin().node)
+    fn responsible_node(&self, service: &ServiceKey) -> u64 {
+        responsible_member(service, self.distro.live_members()).unwrap_or(self.registry.local_origin().node)
     }
 
     /// Removes empty services and unused cached responses, a few buckets at a time.
     fn sweep(&mut self, now_ms: u64) {
-        let due = now_ms.saturating_sub(self.swept_ms) / SWEEP_MS;
+        let due = now_ms.saturating_sub(self.swept_ms) / SWEEP_INTERVAL_MS;
         if due == 0 {
             return;
         }
         self.swept_ms = now_ms;
-        for _ in 0..due.min(SWEEP_COUNT) {
+        for _ in 0..due.min(SWEEP_BUCKETS_MAX) {
             self.registry.sweep_bucket(now_ms, self.sweeps);
             self.answers.sweep(self.sweeps);
-            self.sweeps = (self.sweeps + 1) % BUCKETS;
+            self.sweeps = (self.sweeps + 1) % BUCKET_COUNT;
             if self.sweeps == 0 {
                 self.registry.shrink();
                 self.answers.wide.sweep(&self.registry);
@@ -255,7 +258,7 @@ impl Discovery {
         registry.set_bytes_max(parts.capacity.registry_bytes_max());
         registry.replace_replicated(CLOCK_START_MS, (parts.rows)()?);
         if held || !last_known.is_empty() {
-            distro.await_clients(CLOCK_START_MS + REDO_MS);
+            distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
         }
         Ok(Arc::new(Discovery {
             shared: Mutex::new(DiscoveryState {
@@ -291,7 +294,7 @@ impl Discovery {
     }
 
     /// Sets the streams to peers. Only the first call has an effect.
-    pub fn attach(&self, links: Links) {
+    pub fn attach_links(&self, links: Links) {
         let _first = self.hub.set(links);
     }
 
@@ -302,7 +305,7 @@ impl Discovery {
     }
 
     /// ID of this node.
-    pub(super) fn node(&self) -> u64 {
+    pub(super) fn node_id(&self) -> u64 {
         self.node
     }
 
@@ -330,10 +333,10 @@ impl Discovery {
     pub fn execute(&self, operation: InstanceOperation) -> OperationResult {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        self.execute_at(&mut shared, now_ms, operation, Stamp::default())
+        self.execute_at_time(&mut shared, now_ms, operation, Stamp::default())
     }
 
-    fn execute_at(
+    fn execute_at_time(
         &self,
         shared: &mut DiscoveryState,
         now_ms: u64,
@@ -400,10 +403,12 @@ impl Discovery {
             | OperationKind::Deregister
             | OperationKind::DeregisterAnywhere => None,
         };
-        let done = self.execute_at(&mut shared, now_ms, operation, above);
+        let done = self.execute_at_time(&mut shared, now_ms, operation, above);
         let registry = &shared.registry;
         let is_news = known != Some(registry.newest_revision());
-        let record = is_news.then(|| registry.record_of(&service, &endpoint)).flatten();
+        let record = is_news
+            .then(|| registry.heartbeat_record_delta(&service, &endpoint))
+            .flatten();
         let record = record.map(|record| (registry.local_origin(), record));
         Some(Reply { id, done, record })
     }
@@ -423,7 +428,7 @@ impl Discovery {
 
     /// Returns whether this process was suspended for too long for links of this kind. See
     /// `LinkService::was_suspended`.
-    pub(super) fn was_suspended_for(&self, kind: LinkKind) -> bool {
+    pub(super) fn was_suspended_for_link_kind(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
             LinkKind::Forward => millis(FORWARD_TIMEOUT),
             LinkKind::Distro => SUSPENSION_MAX_MS,
@@ -433,10 +438,10 @@ impl Discovery {
 
     /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
     /// node knows for the instance.
-    pub(super) fn route(&self, operation: &InstanceOperation) -> (u64, Stamp, Stamp) {
+    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> (u64, Stamp, Stamp) {
         let shared = self.lock();
         let registry = &shared.registry;
-        let to = shared.responsible(&operation.service);
+        let to = shared.responsible_node(&operation.service);
         let asked = registry.logical_times(self.now_ms()).records;
         (
             to,
@@ -446,8 +451,8 @@ impl Discovery {
     }
 
     /// The member that handles the HTTP writes of a service.
-    pub fn responsible(&self, service: &ServiceKey) -> u64 {
-        self.lock().responsible(service)
+    pub fn responsible_node(&self, service: &ServiceKey) -> u64 {
+        self.lock().responsible_node(service)
     }
 
     /// This node and the members that it is connected to.
@@ -457,18 +462,18 @@ impl Discovery {
 
     /// The member reported to operators as responsible for an HTTP client, given as `ip:port`. This exists only for
     /// Nacos API compatibility: operations are distributed by service.
-    pub fn responsible_for_client(&self, client: &str) -> u64 {
-        self.responsible(&ServiceKey::new(&NamespaceId::default(), "", client))
+    pub fn responsible_node_for_client(&self, client: &str) -> u64 {
+        self.responsible_node(&ServiceKey::new(&NamespaceId::default(), "", client))
     }
 
     /// True if this node handles the HTTP writes of a service.
     pub fn is_responsible(&self, service: &ServiceKey) -> bool {
-        self.responsible(service) == self.node
+        self.responsible_node(service) == self.node
     }
 
     /// Whether reads can be served. An incomplete registry must not report a service as empty.
     pub fn readiness(&self) -> Readiness {
-        if self.ready.load(Ordering::Acquire) || seeded::has(Bug::EmptyAtOnce) {
+        if self.ready.load(Ordering::Acquire) || seeded::is_enabled(Bug::EmptyAtOnce) {
             return Readiness::Ready;
         }
         let readiness = self.lock().readiness(self.now_ms());
@@ -479,7 +484,7 @@ impl Discovery {
     }
 
     /// Whether reads of a service can be served. Never [`Readiness::Provisional`].
-    pub fn readiness_of(&self, service: &ServiceKey) -> Readiness {
+    pub fn service_readiness(&self, service: &ServiceKey) -> Readiness {
         match self.readiness() {
             Readiness::Provisional => {
                 let held = self.with_registry(|registry, _| registry.instances(service).next().is_some());
@@ -513,13 +518,13 @@ impl Discovery {
         let registry = &shared.registry;
         DiscoveryStats {
             services: registry.service_count(),
-            own_records: registry.own_records(),
+            own_records: registry.own_record_count(),
             copies: registry.origins().map(|(_, _, records)| records).sum(),
             registry_bytes: registry.bytes(),
             room_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
             answer_bytes: shared.answers.bytes(),
             forwarded: self.forwards.in_flight_count(),
-            distro: shared.distro.sizes(registry),
+            distro: shared.distro.stats(registry),
         }
     }
 
@@ -567,7 +572,7 @@ impl Discovery {
             && shared.is_single_node()
             && shared.last_known.is_empty()
             && registry.service_count() == 0
-            && registry.own_records() == 0
+            && registry.own_record_count() == 0
             && !self.marked.load(Ordering::Relaxed)
     }
 
@@ -581,7 +586,7 @@ impl Discovery {
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
         this.registry.set_bytes_max(self.capacity.registry_bytes_max());
-        if !self.expires.load(Ordering::Acquire) || seeded::has(Bug::DeadStay) {
+        if !self.expires.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
             // Instances do not expire, but tombstones and data retained for returning clients expire as usual.
             this.registry.renew_deadlines(now_ms);
         }
@@ -654,13 +659,13 @@ impl Discovery {
         shared.answers = ResponseCache::new(Arc::clone(&self.capacity));
         shared.last_known = SavedRecords::new();
         shared.taken_back = false;
-        shared.distro.await_clients(now_ms + REDO_MS);
+        shared.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS);
         true
     }
 
     fn watermark_update_due(&self) -> Option<RestartInfo> {
         let known = self.restart_info();
-        self.lock_watermark().is_due(known).then_some(known)
+        self.lock_watermark().is_rewrite_due(known).then_some(known)
     }
 
     fn restart_info(&self) -> RestartInfo {
@@ -668,7 +673,7 @@ impl Discovery {
             let shared = self.lock();
             let registry = &shared.registry;
             let copies = registry.origins().any(|(_, _, records)| records > 0);
-            let in_use = copies || registry.own_records() > 0;
+            let in_use = copies || registry.own_record_count() > 0;
             (registry.logical_times(self.now_ms()), in_use)
         };
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
@@ -714,7 +719,7 @@ impl Discovery {
 
     /// Wakes the task that sends changes to peers, if there are any.
     pub(super) fn wake_if_due(&self, shared: &DiscoveryState) {
-        if !shared.links.is_empty() && shared.distro.is_due(&shared.registry) {
+        if !shared.links.is_empty() && shared.distro.needs_poll(&shared.registry) {
             self.wake();
         }
     }
@@ -783,7 +788,7 @@ fn execute(
                     registry.remove_from_other_clusters(now_ms, &service, &endpoint);
                     OperationResult::Yes
                 }
-                Err(WrongKind { holds, .. }) => OperationResult::WrongKind(holds),
+                Err(InstanceKindMismatch { holds, .. }) => OperationResult::WrongKind(holds),
             }
         }
         OperationKind::Deregister => {
@@ -798,7 +803,7 @@ fn execute(
         }
         // Persistent instances have no heartbeats. (A light heartbeat gets "not found", as in Nacos.)
         OperationKind::Beat { full: Some(_) }
-            if registry.kind(&service) == Some(Kind::Persistent)
+            if registry.service_kind(&service) == Some(Kind::Persistent)
                 && registry
                     .instance(&service, &endpoint)
                     .is_none_or(|seen| !seen.ephemeral) =>

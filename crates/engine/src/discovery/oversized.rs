@@ -50,7 +50,7 @@ impl OversizedServices {
     pub(super) fn sweep(&mut self, registry: &Registry) {
         self.0.retain(|service, wide| {
             wide.idle = wide.idle.saturating_add(1);
-            let content = registry.version(service).map(|(content, _)| content);
+            let content = registry.service_stamps(service).map(|(content, _)| content);
             wide.idle < IDLE_SWEEPS || content == Some(wide.content)
         });
     }
@@ -78,7 +78,7 @@ mod tests {
             let place = Endpoint::new("10.0.0.1", port, "");
             let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
-            registry.version(&service).expect("a service").0
+            registry.service_stamps(&service).expect("a service").0
         };
         let (mut wide, content) = (OversizedServices::default(), register(&mut registry, 1));
         wide.record(&service, content, OVERSIZED_LIST_BYTES, true);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::node::{Discovery, DiscoveryState};
-use super::response_cache::{RenderJob, ResponseFormat, ResponseLookup, empty};
+use super::response_cache::{RenderJob, ResponseFormat, ResponseLookup, empty_response};
 use crate::shared_json::SharedJson;
 use domain::distro::CLOCK_START_MS;
 use domain::model::ServiceKey;
@@ -17,23 +17,24 @@ use domain::seeded::{self, Bug};
 
 /// How long [`Bug::EmptyAtOnce`] returns no instances, in milliseconds. This is longer than it takes to load them from
 /// other nodes.
-const EMPTY_MS: u64 = 3_000;
+const INJECTED_EMPTY_PERIOD_MS: u64 = 3_000;
 
 impl DiscoveryState {
     /// Returns the cached response or the job to render it, with the logical timestamp of the state that it reflects.
-    fn find(
+    fn find_response(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
     ) -> (Stamp, ResponseLookup) {
-        let state = self.registry.version(service).map(|(content, _)| content);
-        let found = if seeded::has(Bug::EmptyAtOnce) && now_ms < CLOCK_START_MS + EMPTY_MS {
-            ResponseLookup::Ready(empty(&self.registry, service, filter, form))
-        } else {
-            self.answers.find(&self.registry, now_ms, service, filter, form)
-        };
+        let state = self.registry.service_stamps(service).map(|(content, _)| content);
+        let found =
+            if seeded::is_enabled(Bug::EmptyAtOnce) && now_ms < CLOCK_START_MS + INJECTED_EMPTY_PERIOD_MS {
+                ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
+            } else {
+                self.answers.find(&self.registry, now_ms, service, filter, form)
+            };
         (state.unwrap_or_default(), found)
     }
 }
@@ -42,12 +43,17 @@ impl Discovery {
     /// Returns the response to a query, in the JSON format of nacos-protocol.md, "Service JSON". Cached bytes
     /// are returned while the service is unchanged.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> Bytes {
-        self.list(service, filter, form).into_bytes()
+        self.query_shared_json(service, filter, form).into_bytes()
     }
 
     /// Like [`Discovery::query`], without copying a large list for gRPC.
-    pub fn list(&self, service: &ServiceKey, filter: &Filter, form: ResponseFormat) -> SharedJson {
-        let (_, found) = self.lock().find(self.now_ms(), service, filter, form);
+    pub fn query_shared_json(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        form: ResponseFormat,
+    ) -> SharedJson {
+        let (_, found) = self.lock().find_response(self.now_ms(), service, filter, form);
         self.get_or_render(found)
     }
 
@@ -63,13 +69,13 @@ impl Discovery {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
             shared.registry.raise_stamp(now_ms, service);
-            shared.find(now_ms, service, filter, form)
+            shared.find_response(now_ms, service, filter, form)
         };
         (state, self.get_or_render(found))
     }
 
     /// Returns the update for a subscriber that has received the state `known`; `None` if nothing has changed since.
-    pub fn update_since(
+    pub fn update_for_subscriber(
         &self,
         service: &ServiceKey,
         filter: &Filter,
@@ -78,7 +84,10 @@ impl Discovery {
     ) -> Option<(Stamp, SharedJson)> {
         let (state, found) = {
             let mut shared = self.lock();
-            let state = shared.registry.version(service).map(|(content, _)| content);
+            let state = shared
+                .registry
+                .service_stamps(service)
+                .map(|(content, _)| content);
             if state == Some(known) {
                 return None;
             }
@@ -86,11 +95,11 @@ impl Discovery {
                 // The subscriber has received nothing from this node, but possibly a higher timestamp from another one.
                 shared.registry.raise_stamp(self.now_ms(), service);
             }
-            if seeded::has(Bug::PushedEmpty) {
-                let json = empty(&shared.registry, service, filter, form);
+            if seeded::is_enabled(Bug::PushedEmpty) {
+                let json = empty_response(&shared.registry, service, filter, form);
                 return Some((state.unwrap_or_default(), json));
             }
-            shared.find(self.now_ms(), service, filter, form)
+            shared.find_response(self.now_ms(), service, filter, form)
         };
         Some((state, self.get_or_render(found)))
     }
@@ -119,7 +128,7 @@ impl Discovery {
     /// thus occupy a single CPU, and the other worker threads remain free.
     fn render_exclusively(&self, job: RenderJob) -> SharedJson {
         let _turn = self.long_jobs.lock().unwrap_or_else(PoisonError::into_inner);
-        let meanwhile = self.lock().answers.rendered_concurrently(&job);
+        let meanwhile = self.lock().answers.find_concurrently_rendered(&job);
         meanwhile.unwrap_or_else(|| {
             let json = job.render_response();
             self.cache_response(job, &json);

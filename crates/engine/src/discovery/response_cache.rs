@@ -12,8 +12,8 @@ use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BUCKETS, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Stamp, View,
-    bucket_of, preserved,
+    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Stamp,
+    View, bucket_index, preserved,
 };
 
 /// How long clients may cache a response, in milliseconds: `cacheMillis`.
@@ -21,7 +21,7 @@ pub const CACHE_MS: u64 = 10_000;
 /// A response that has not been requested for this many sweeps is evicted.
 const IDLE_SWEEPS: u8 = 3;
 /// Maximum number of cached responses per service. Clients can choose any filter, so there may be many.
-const PER_SERVICE_MAX: usize = 16;
+const RESPONSES_PER_SERVICE_MAX: usize = 16;
 /// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const EVICTION_SCAN_SERVICES: usize = 10_000;
 /// For a service with at least this many instances, the source data of the responses is cached as well. Copying it
@@ -94,23 +94,23 @@ struct CacheBuckets(Vec<HashMap<ServiceKey, ServiceResponses>>);
 
 impl Default for CacheBuckets {
     fn default() -> CacheBuckets {
-        CacheBuckets(std::iter::repeat_with(HashMap::new).take(BUCKETS).collect())
+        CacheBuckets(std::iter::repeat_with(HashMap::new).take(BUCKET_COUNT).collect())
     }
 }
 
 impl CacheBuckets {
     fn bucket(&mut self, number: usize) -> &mut HashMap<ServiceKey, ServiceResponses> {
         // Cannot panic: there is one map for each bucket.
-        &mut self.0[number % BUCKETS]
+        &mut self.0[number % BUCKET_COUNT]
     }
 
     /// The map of the bucket that contains a service.
-    fn bucket_for(&mut self, service: &ServiceKey) -> &mut HashMap<ServiceKey, ServiceResponses> {
-        self.bucket(bucket_of(service))
+    fn bucket_for_service(&mut self, service: &ServiceKey) -> &mut HashMap<ServiceKey, ServiceResponses> {
+        self.bucket(bucket_index(service))
     }
 
     fn get_mut(&mut self, service: &ServiceKey) -> Option<&mut ServiceResponses> {
-        self.bucket_for(service).get_mut(service)
+        self.bucket_for_service(service).get_mut(service)
     }
 }
 
@@ -177,7 +177,7 @@ impl RenderJob {
     /// bytes before it.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
-            RenderSource::Before(json) => json.with_rest(restamped(json.rest(), self.stamp)),
+            RenderSource::Before(json) => json.with_rest(replace_timestamp(json.rest(), self.stamp)),
             RenderSource::Whole(whole) => {
                 let view = View {
                     stamp: self.stamp,
@@ -185,7 +185,9 @@ impl RenderJob {
                 };
                 let json = render(&self.service, &self.filter, self.form, &view);
                 let shared_bytes = match self.form {
-                    ResponseFormat::Grpc | ResponseFormat::Grpc3 => stamp_name_at(&json).unwrap_or_default(),
+                    ResponseFormat::Grpc | ResponseFormat::Grpc3 => {
+                        last_ref_time_offset(&json).unwrap_or_default()
+                    }
                     ResponseFormat::Http => 0,
                 };
                 SharedJson::new(json, shared_bytes)
@@ -236,7 +238,7 @@ impl ServiceResponses {
             }
             return;
         }
-        if self.ready.len() >= PER_SERVICE_MAX {
+        if self.ready.len() >= RESPONSES_PER_SERVICE_MAX {
             let ages = self.ready.iter().enumerate();
             if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.given) {
                 self.ready.swap_remove(oldest);
@@ -263,7 +265,7 @@ impl ResponseCache {
         filter: &Filter,
         form: ResponseFormat,
     ) -> ResponseLookup {
-        let Some((content, stamp)) = registry.version(service) else {
+        let Some((content, stamp)) = registry.service_stamps(service) else {
             // The timestamp is lower than any assigned to a registration in the same millisecond, so that the client
             // accepts the next list.
             let Stamp(now) = registry.logical_times(now_ms).lists;
@@ -316,7 +318,7 @@ impl ResponseCache {
     }
 
     /// The result of a job if another reader has rendered it in the meantime.
-    pub(super) fn rendered_concurrently(&mut self, job: &RenderJob) -> Option<SharedJson> {
+    pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
         let shown = shown.filter(|shown| shown.content == job.content)?;
         let ready = shown.find_cached(&job.filter, job.form)?;
@@ -335,7 +337,7 @@ impl ResponseCache {
         } = job;
         self.wide
             .record(&service, content, json.size_bytes(), filter == Filter::default());
-        if registry.version(&service).map(|(content, _)| content) != Some(content) {
+        if registry.service_stamps(&service).map(|(content, _)| content) != Some(content) {
             return;
         }
         let answer = CachedResponse {
@@ -359,7 +361,7 @@ impl ResponseCache {
         while self.bytes > self.capacity.response_cache_bytes_max() {
             self.evict_oldest();
         }
-        let shown = self.by_service.bucket_for(service).entry(service.clone());
+        let shown = self.by_service.bucket_for_service(service).entry(service.clone());
         let shown = shown.or_insert_with(|| ServiceResponses::for_stamp(content));
         self.bytes -= shown.bytes();
         if shown.content != content {
@@ -374,12 +376,12 @@ impl ResponseCache {
     fn evict_oldest(&mut self) {
         let mut buckets = self.next_bucket..self.next_bucket;
         let mut ages: Vec<(u64, usize)> = Vec::new();
-        while buckets.len() < BUCKETS && ages.len() < EVICTION_SCAN_SERVICES {
+        while buckets.len() < BUCKET_COUNT && ages.len() < EVICTION_SCAN_SERVICES {
             let stored = self.by_service.bucket(buckets.end).values();
             ages.extend(stored.map(|shown| (shown.last_used(), shown.bytes())));
             buckets.end += 1;
         }
-        self.next_bucket = buckets.end % BUCKETS;
+        self.next_bucket = buckets.end % BUCKET_COUNT;
         ages.sort_unstable();
         let mut wanted = ages.iter().map(|(_, bytes)| bytes).sum::<usize>() / 4;
         let last_dropped = ages.into_iter().find(|(_, bytes)| {
@@ -417,7 +419,7 @@ impl ResponseCache {
 
     /// Evicts the responses of a service that has become empty.
     pub(super) fn remove_service(&mut self, service: &ServiceKey) {
-        if let Some(shown) = self.by_service.bucket_for(service).remove(service) {
+        if let Some(shown) = self.by_service.bucket_for_service(service).remove(service) {
             self.bytes -= shown.bytes();
         }
     }
@@ -429,7 +431,7 @@ impl ResponseCache {
 }
 
 /// A response without instances, for servers built with a deliberate bug.
-pub(super) fn empty(
+pub(super) fn empty_response(
     registry: &Registry,
     service: &ServiceKey,
     filter: &Filter,
@@ -437,7 +439,7 @@ pub(super) fn empty(
 ) -> SharedJson {
     let view = View {
         stamp: registry
-            .version(service)
+            .service_stamps(service)
             .map(|(_, stamp)| stamp)
             .unwrap_or_default(),
         ..View::default()
@@ -446,17 +448,17 @@ pub(super) fn empty(
 }
 
 /// `"lastRefTime":` comes after the instances, so its last occurrence is never part of a client-supplied string.
-const STAMP_NAME: &[u8] = b"\"lastRefTime\":";
+const LAST_REF_TIME_KEY: &[u8] = b"\"lastRefTime\":";
 
-fn stamp_name_at(bytes: &[u8]) -> Option<usize> {
+fn last_ref_time_offset(bytes: &[u8]) -> Option<usize> {
     bytes
-        .windows(STAMP_NAME.len())
-        .rposition(|window| window == STAMP_NAME)
+        .windows(LAST_REF_TIME_KEY.len())
+        .rposition(|window| window == LAST_REF_TIME_KEY)
 }
 
 /// Returns a copy of a response, or of its suffix, with a different timestamp (`lastRefTime`).
-fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
-    let Some(at) = stamp_name_at(bytes).map(|at| at + STAMP_NAME.len()) else {
+fn replace_timestamp(bytes: &[u8], stamp: Stamp) -> Bytes {
+    let Some(at) = last_ref_time_offset(bytes).map(|at| at + LAST_REF_TIME_KEY.len()) else {
         return Bytes::copy_from_slice(bytes);
     };
     let (before, rest) = bytes.split_at(at);
@@ -471,7 +473,7 @@ fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
 fn render(service: &ServiceKey, filter: &Filter, form: ResponseFormat, view: &View) -> Bytes {
     let info = wire::ServiceInfo {
         name: match form {
-            ResponseFormat::Http => service.grouped().into(),
+            ResponseFormat::Http => service.grouped_name().into(),
             ResponseFormat::Grpc | ResponseFormat::Grpc3 => service.name().into(),
         },
         group_name: service.group().into(),
@@ -480,7 +482,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: ResponseFormat, view: &Vi
         hosts: view
             .hosts
             .iter()
-            .map(|(endpoint, seen)| host(service, endpoint, seen))
+            .map(|(endpoint, seen)| to_response_host(service, endpoint, seen))
             .collect(),
         last_ref_time: i64::try_from(view.stamp.0).unwrap_or(i64::MAX),
         reach_protection_threshold: view.reach_protection,
@@ -491,7 +493,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: ResponseFormat, view: &Vi
 }
 
 /// Converts an instance to its representation in responses.
-pub(super) fn host<'a>(
+pub(super) fn to_response_host<'a>(
     service: &'a ServiceKey,
     endpoint: &'a Endpoint,
     seen: &'a InstanceView,
@@ -508,7 +510,7 @@ pub(super) fn host<'a>(
         enabled: instance.enabled,
         ephemeral: seen.ephemeral,
         cluster_name: (&*endpoint.cluster).into(),
-        service_name: service.grouped().into(),
+        service_name: service.grouped_name().into(),
         metadata: instance
             .metadata
             .iter()
@@ -530,7 +532,7 @@ pub(super) fn host<'a>(
 pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadata) -> String {
     let Endpoint { ip, port, cluster } = endpoint;
     if metadata.get(preserved::ID_GENERATOR) != Some("snowflake") {
-        return format!("{ip}#{port}#{cluster}#{}", service.grouped());
+        return format!("{ip}#{port}#{cluster}#{}", service.grouped_name());
     }
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
     for part in [service.as_bytes(), ip.as_bytes(), cluster.as_bytes()] {
@@ -540,7 +542,7 @@ pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadat
     hash.update(&port.to_le_bytes());
     // Fits into a positive Java `long`, as every snowflake ID does.
     let number = hash.digest() >> 1;
-    format!("{number}#{cluster}#{}", service.grouped())
+    format!("{number}#{cluster}#{}", service.grouped_name())
 }
 
 #[cfg(test)]
@@ -573,7 +575,11 @@ mod tests {
     }
 
     /// The render job for a query; `None` if the response is cached.
-    fn job(answers: &mut ResponseCache, registry: &Registry, clusters: &str) -> Option<Box<RenderJob>> {
+    fn render_job(
+        answers: &mut ResponseCache,
+        registry: &Registry,
+        clusters: &str,
+    ) -> Option<Box<RenderJob>> {
         match answers.find(
             registry,
             0,
@@ -587,7 +593,7 @@ mod tests {
     }
 
     fn is_cached(answers: &mut ResponseCache, registry: &Registry, clusters: &str) -> bool {
-        let Some(job) = job(answers, registry, clusters) else {
+        let Some(job) = render_job(answers, registry, clusters) else {
             return true;
         };
         let bytes = job.render_response();
@@ -598,7 +604,7 @@ mod tests {
     #[test]
     fn stale_response_is_not_cached() {
         let (mut answers, mut registry) = (ResponseCache::default(), registry(2));
-        let old = job(&mut answers, &registry, "").expect("nothing is ready");
+        let old = render_job(&mut answers, &registry, "").expect("nothing is ready");
         let bytes = old.render_response();
         register(&mut registry, 3);
         answers.store(&registry, *old, &bytes);
@@ -610,11 +616,11 @@ mod tests {
     }
 
     #[test]
-    fn lower_stamp_does_not_replace_cached_response() {
+    fn lower_timestamp_does_not_replace_cached_response() {
         let (mut answers, mut registry) = (ResponseCache::default(), registry(1));
         assert!(!is_cached(&mut answers, &registry, ""));
         registry.raise_stamp(0, &service());
-        let lower = job(&mut answers, &registry, "").expect("another stamp");
+        let lower = render_job(&mut answers, &registry, "").expect("another stamp");
         assert!(matches!(lower.from, RenderSource::Before(_)));
         registry.raise_stamp(0, &service());
         assert!(!is_cached(&mut answers, &registry, ""));
@@ -626,18 +632,20 @@ mod tests {
     #[test]
     fn concurrently_rendered_response_is_reused() {
         let (mut answers, mut registry) = (ResponseCache::default(), registry(1));
-        let waits = job(&mut answers, &registry, "").expect("nothing is ready");
-        assert!(answers.rendered_concurrently(&waits).is_none());
+        let waits = render_job(&mut answers, &registry, "").expect("nothing is ready");
+        assert!(answers.find_concurrently_rendered(&waits).is_none());
         assert!(!is_cached(&mut answers, &registry, ""));
-        let made = answers.rendered_concurrently(&waits).map(SharedJson::into_bytes);
+        let made = answers
+            .find_concurrently_rendered(&waits)
+            .map(SharedJson::into_bytes);
         assert_eq!(made, Some(waits.render_response().into_bytes()));
         registry.raise_stamp(0, &service());
-        let newer = job(&mut answers, &registry, "").expect("another stamp");
-        assert!(answers.rendered_concurrently(&newer).is_none());
+        let newer = render_job(&mut answers, &registry, "").expect("another stamp");
+        assert!(answers.find_concurrently_rendered(&newer).is_none());
     }
 
     #[test]
-    fn restamped_long_list_shares_instance_bytes() {
+    fn large_list_with_new_timestamp_shares_instance_bytes() {
         let (mut answers, mut registry) = (ResponseCache::default(), registry(200));
         let mut answer = |registry: &Registry| {
             let ResponseLookup::Job(job) =
@@ -662,11 +670,16 @@ mod tests {
     fn rare_filters_do_not_evict_popular_response() {
         let (mut answers, registry) = (ResponseCache::default(), registry(1));
         assert!(!is_cached(&mut answers, &registry, ""));
-        for odd in 0..10 * PER_SERVICE_MAX {
+        for odd in 0..10 * RESPONSES_PER_SERVICE_MAX {
             assert!(!is_cached(&mut answers, &registry, &format!("odd-{odd}")));
             assert!(is_cached(&mut answers, &registry, ""));
         }
-        assert!(answers.by_service.bucket_for(&service())[&service()].ready.len() <= PER_SERVICE_MAX);
+        assert!(
+            answers.by_service.bucket_for_service(&service())[&service()]
+                .ready
+                .len()
+                <= RESPONSES_PER_SERVICE_MAX
+        );
     }
 
     #[test]
@@ -728,13 +741,16 @@ mod tests {
             Some(RenderSource::Whole(whole)) => whole,
             other => panic!("{other:?}"),
         };
-        let first = looked(job(&mut answers, &registry, "a"));
-        assert!(Arc::ptr_eq(&first, &looked(job(&mut answers, &registry, "b"))));
+        let first = looked(render_job(&mut answers, &registry, "a"));
+        assert!(Arc::ptr_eq(
+            &first,
+            &looked(render_job(&mut answers, &registry, "b"))
+        ));
         assert!(answers.bytes() > 0);
         register(&mut registry, 9_999);
-        let changed = looked(job(&mut answers, &registry, "b"));
+        let changed = looked(render_job(&mut answers, &registry, "b"));
         assert_eq!(changed.len(), LARGE_SERVICE_HOSTS + 1);
-        answers.sweep(bucket_of(&service()));
+        answers.sweep(bucket_index(&service()));
         assert_eq!(answers.bytes(), 0, "nobody asked for what was made of it");
     }
 }

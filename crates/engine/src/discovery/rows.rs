@@ -14,12 +14,12 @@ use tokio::time::Instant;
 use super::node::Discovery;
 use crate::clock;
 use crate::error::Result;
-use domain::naming::Replicated;
+use domain::naming::ReplicatedNamingValue;
 
 /// Retry delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of changes recorded during a read. Above it, the read is discarded and restarted.
-const MISSED_MAX: usize = 10_000;
+const CHANGES_DURING_READ_MAX: usize = 10_000;
 
 /// Whether the registry contains the replicated state.
 #[derive(Debug)]
@@ -29,16 +29,16 @@ pub(super) enum RowLoadState {
     /// The entire replicated state has to be read.
     No,
     /// A read is in progress. Contains the changes that have arrived since it began.
-    Reading(Vec<Replicated>),
+    Reading(Vec<ReplicatedNamingValue>),
 }
 
 impl RowLoadState {
     /// Records changes that arrive during a read.
-    fn record(&mut self, changes: &[Replicated]) {
+    fn record(&mut self, changes: &[ReplicatedNamingValue]) {
         let RowLoadState::Reading(missed) = self else {
             return;
         };
-        if missed.len() + changes.len() > MISSED_MAX {
+        if missed.len() + changes.len() > CHANGES_DURING_READ_MAX {
             *self = RowLoadState::No;
         } else {
             missed.extend_from_slice(changes);
@@ -56,7 +56,7 @@ pub(super) struct RowLoader {
 
 impl Discovery {
     /// Applies changes of the replicated state. They must come in log order, from one thread.
-    pub fn apply_replicated(&self, changes: &[Replicated]) {
+    pub fn apply_replicated(&self, changes: &[ReplicatedNamingValue]) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         for change in changes {

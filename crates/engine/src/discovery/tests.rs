@@ -10,7 +10,7 @@ use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use storage::{Watermark, WatermarkFile};
 
-use domain::naming::{Body, Filter, Instance, RegistryEvent, Replicated, StoredInstance};
+use domain::naming::{Body, Filter, Instance, RegistryEvent, ReplicatedNamingValue, StoredInstance};
 
 fn service() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
@@ -31,15 +31,15 @@ fn register() -> InstanceOperation {
     })
 }
 
-fn open(folder: &std::path::Path) -> Arc<Discovery> {
-    open_with(folder, Box::new(|| Ok(Vec::new())))
+fn open(dir: &std::path::Path) -> Arc<Discovery> {
+    open_with_rows(dir, Box::new(|| Ok(Vec::new())))
 }
 
-fn open_with(folder: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery> {
+fn open_with_rows(dir: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery> {
     let parts = DiscoveryParts {
         capacity: Arc::default(),
         node: 1,
-        folder: folder.to_owned(),
+        folder: dir.to_owned(),
         on_events: Box::new(|_| {}),
         rows,
     };
@@ -48,15 +48,15 @@ fn open_with(folder: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery> {
     discovery
 }
 
-fn stamp(answer: &[u8]) -> u64 {
+fn response_timestamp(answer: &[u8]) -> u64 {
     let answer: serde_json::Value = serde_json::from_slice(answer).expect("JSON");
     answer["lastRefTime"].as_u64().expect("a number")
 }
 
 #[tokio::test(start_paused = true)]
 async fn instance_expires_without_heartbeats() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     node.run_tick();
     let running = tokio::spawn(Arc::clone(&node).run());
     let hosts = || {
@@ -88,8 +88,8 @@ async fn instance_expires_without_heartbeats() {
 
 #[tokio::test(start_paused = true)]
 async fn nothing_expires_while_expiry_is_disabled() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
@@ -112,8 +112,8 @@ async fn nothing_expires_while_expiry_is_disabled() {
 
 #[tokio::test(start_paused = true)]
 async fn responses_are_cached_until_service_changes() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     node.execute(register());
     let filter = Filter::default();
     let first = node.query(&service(), &filter, ResponseFormat::Http);
@@ -127,21 +127,21 @@ async fn responses_are_cached_until_service_changes() {
         .initial_response(&service(), &filter, ResponseFormat::Http)
         .1
         .into_bytes();
-    assert!(stamp(&raised) > stamp(&first));
+    assert!(response_timestamp(&raised) > response_timestamp(&first));
     let strip = |answer: &[u8]| {
         let text = String::from_utf8(answer.to_vec()).unwrap();
-        text.replace(&stamp(answer).to_string(), "")
+        text.replace(&response_timestamp(answer).to_string(), "")
     };
     assert_eq!(strip(&raised), strip(&first));
     node.execute(operation(OperationKind::Deregister));
     let gone = node.query(&service(), &filter, ResponseFormat::Http);
-    assert!(stamp(&gone) > stamp(&raised));
+    assert!(response_timestamp(&gone) > response_timestamp(&raised));
 }
 
 #[tokio::test(start_paused = true)]
 async fn unused_responses_are_evicted() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let asked = |name: &str| {
         let service = ServiceKey::new(&NamespaceId::default(), "g", name);
@@ -167,9 +167,9 @@ async fn unused_responses_are_evicted() {
 }
 
 #[test]
-fn client_supplied_strings_do_not_affect_stamp() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+fn client_supplied_strings_do_not_affect_timestamp() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let metadata = [("lastRefTime", "1"), ("x\"lastRefTime\":", "2")];
     let instance = Instance {
         metadata: metadata.into_iter().collect(),
@@ -186,20 +186,20 @@ fn client_supplied_strings_do_not_affect_stamp() {
         .into_bytes();
     let parsed: serde_json::Value = serde_json::from_slice(&raised).unwrap();
     assert_eq!(parsed["hosts"][0]["metadata"]["lastRefTime"], "1");
-    assert!(stamp(&raised) > stamp(&first));
+    assert!(response_timestamp(&raised) > response_timestamp(&first));
 }
 
 #[tokio::test(start_paused = true)]
 async fn restarted_node_waits_for_clients() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let first = open(dir.path());
     first.run_tick();
     assert_eq!(first.readiness(), Readiness::Ready, "nobody was ever here");
     let running = tokio::spawn(Arc::clone(&first).run());
     first.execute(register());
-    let before = stamp(&first.query(&service(), &Filter::default(), ResponseFormat::Http));
+    let before = response_timestamp(&first.query(&service(), &Filter::default(), ResponseFormat::Http));
     // The watermark file is written by another thread.
-    while storage::WatermarkFile::in_directory(folder.path())
+    while storage::WatermarkFile::in_directory(dir.path())
         .load()
         .expect("it can be read")
         .is_none_or(|mark| !mark.in_use)
@@ -207,11 +207,11 @@ async fn restarted_node_waits_for_clients() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     running.abort();
-    let second = open(folder.path());
+    let second = open(dir.path());
     second.run_tick();
     assert_eq!(second.readiness(), Readiness::AwaitingClients);
     second.execute(register());
-    let after = stamp(&second.query(&service(), &Filter::default(), ResponseFormat::Http));
+    let after = response_timestamp(&second.query(&service(), &Filter::default(), ResponseFormat::Http));
     assert!(after > before, "{after} {before}");
     tokio::time::sleep(Duration::from_secs(15)).await;
     assert_eq!(second.readiness(), Readiness::Ready);
@@ -219,25 +219,25 @@ async fn restarted_node_waits_for_clients() {
 
 #[test]
 fn events_are_published_immediately() {
-    let folder = tempfile::tempdir().unwrap();
-    let told = Arc::new(std::sync::Mutex::new(Vec::new()));
-    let notes = Arc::clone(&told);
+    let dir = tempfile::tempdir().unwrap();
+    let reported = Arc::new(std::sync::Mutex::new(Vec::new()));
+    let notes = Arc::clone(&reported);
     let node = Discovery::open(DiscoveryParts {
         capacity: Arc::default(),
         node: 1,
-        folder: folder.path().to_owned(),
+        folder: dir.path().to_owned(),
         on_events: Box::new(move |events| notes.lock().unwrap().extend(events)),
         rows: Box::new(|| Ok(Vec::new())),
     })
     .expect("a folder");
     node.execute(register());
-    let told = told.lock().unwrap();
-    assert_eq!(told[0], RegistryEvent::Appeared(service()));
-    assert!(matches!(&told[1], RegistryEvent::Changed { service: named, .. } if *named == service()));
+    let reported = reported.lock().unwrap();
+    assert_eq!(reported[0], RegistryEvent::Appeared(service()));
+    assert!(matches!(&reported[1], RegistryEvent::Changed { service: named, .. } if *named == service()));
 }
 
 /// A forwarded operation with its logical time, from a node that does not know the instance.
-fn forwarded(asked: domain::naming::Stamp, operation: InstanceOperation) -> forward::Request {
+fn forwarded_request(asked: domain::naming::Stamp, operation: InstanceOperation) -> forward::Request {
     forward::Request {
         id: 1,
         asked,
@@ -252,13 +252,13 @@ fn forwarded_result(node: &Discovery, request: forward::Request) -> Option<Opera
 
 #[tokio::test(start_paused = true)]
 async fn forward_reply_has_record_except_for_noop_heartbeat() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     node.run_tick();
     let says = |what: OperationKind| {
         let asked = node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
         let reply = node
-            .execute_forwarded(forwarded(asked, operation(what)))
+            .execute_forwarded(forwarded_request(asked, operation(what)))
             .expect("in time");
         let record = reply.record.map(|(origin, delta)| {
             assert_eq!(origin, node.with_registry(|registry, _| registry.local_origin()));
@@ -286,17 +286,17 @@ async fn forward_reply_has_record_except_for_noop_heartbeat() {
 
 #[tokio::test(start_paused = true)]
 async fn late_forwarded_operation_is_not_executed() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let now = || node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
     let asked = now();
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(
-        forwarded_result(&node, forwarded(asked, register())),
+        forwarded_result(&node, forwarded_request(asked, register())),
         Some(OperationResult::Yes)
     );
-    let deregistered = forwarded(asked, operation(OperationKind::Deregister));
+    let deregistered = forwarded_request(asked, operation(OperationKind::Deregister));
     assert_eq!(
         forwarded_result(&node, deregistered.clone()),
         Some(OperationResult::NotHere),
@@ -304,21 +304,24 @@ async fn late_forwarded_operation_is_not_executed() {
     );
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert_eq!(
-        forwarded_result(&node, forwarded(asked, register())),
+        forwarded_result(&node, forwarded_request(asked, register())),
         Some(OperationResult::NotHere),
         "its sender has done it by now"
     );
     assert_eq!(
-        forwarded_result(&node, forwarded(now(), operation(OperationKind::Deregister))),
+        forwarded_result(
+            &node,
+            forwarded_request(now(), operation(OperationKind::Deregister))
+        ),
         Some(OperationResult::Yes)
     );
     running.abort();
 }
 
 #[tokio::test(start_paused = true)]
-async fn registration_stamp_exceeds_forwarder_stamp() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+async fn registration_timestamp_exceeds_forwarder_timestamp() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     node.execute(register());
     let highest =
         || node.with_registry(|registry, _| registry.highest_stamp(&service(), &register().endpoint));
@@ -326,7 +329,7 @@ async fn registration_stamp_exceeds_forwarder_stamp() {
     let above = domain::naming::Stamp(first.0 + 5);
     let again = forward::Request {
         above,
-        ..forwarded(above, register())
+        ..forwarded_request(above, register())
     };
     assert_eq!(forwarded_result(&node, again), Some(OperationResult::Yes));
     assert!(
@@ -347,8 +350,8 @@ fn clusters(node: &Discovery) -> Vec<String> {
 /// Over HTTP, a client is identified by its address and has one instance in a service.
 #[tokio::test(start_paused = true)]
 async fn heartbeat_instance_belongs_to_one_cluster() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let within = |cluster: &str, mut operation: InstanceOperation| {
         operation.endpoint = Endpoint::new("10.0.0.1", 80, cluster);
         operation
@@ -381,8 +384,8 @@ async fn heartbeat_instance_belongs_to_one_cluster() {
 
 #[tokio::test(start_paused = true)]
 async fn deregistration_without_cluster_finds_instance() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     let now = || node.with_registry(|registry, now_ms| registry.logical_times(now_ms).records);
     let before = now();
@@ -396,13 +399,13 @@ async fn deregistration_without_cluster_finds_instance() {
     assert_eq!(clusters(&node), ["c"], "it named the default one");
     let goes = operation(OperationKind::DeregisterAnywhere);
     assert_eq!(
-        forwarded_result(&node, forwarded(before, goes.clone())),
+        forwarded_result(&node, forwarded_request(before, goes.clone())),
         Some(OperationResult::NotHere),
         "the registration is newer"
     );
     assert_eq!(clusters(&node), ["c"]);
     let reply = node
-        .execute_forwarded(forwarded(now(), goes.clone()))
+        .execute_forwarded(forwarded_request(now(), goes.clone()))
         .expect("in time");
     let (_, record) = reply.record.expect("a tombstone");
     assert_eq!(
@@ -454,7 +457,7 @@ enum RecordFileCondition {
 
 /// The number of instances that the node lists for a service, or its readiness if it cannot serve the list.
 async fn listed_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
-    match node.readiness_of(&service()) {
+    match node.service_readiness(&service()) {
         Readiness::Ready => {
             let answer = node.query(&service(), &Filter::default(), ResponseFormat::Http);
             let answer: serde_json::Value = serde_json::from_slice(&answer).expect("JSON");
@@ -466,19 +469,19 @@ async fn listed_count(node: &Arc<Discovery>) -> Result<usize, Readiness> {
 
 /// Runs a node with two services of two instances each, removes both instances of the second service, and kills the
 /// node.
-async fn run_and_kill(folder: &std::path::Path) {
-    let node = open(folder);
+async fn run_and_kill(dir: &std::path::Path) {
+    let node = open(dir);
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
         tokio::spawn(Arc::clone(&node).run_save_loop()),
     ];
     let place = |port| Endpoint::new("10.0.0.1", port, "");
-    let mut said = register();
+    let mut output = register();
     for name in ["s", "gone"] {
         for port in [80, 81] {
-            said.service = ServiceKey::new(&NamespaceId::default(), "g", name);
-            said.endpoint = place(port);
-            node.execute(said.clone());
+            output.service = ServiceKey::new(&NamespaceId::default(), "g", name);
+            output.endpoint = place(port);
+            node.execute(output.clone());
         }
     }
     let connection = domain::naming::Owner::Connection("c".into());
@@ -497,9 +500,9 @@ async fn run_and_kill(folder: &std::path::Path) {
     // All instances without heartbeats have expired; only the connection's instance remains.
     assert_eq!(listed_count(&node).await, Ok(1));
     for port in [80, 81] {
-        said.service = service();
-        said.endpoint = place(port);
-        node.execute(said.clone());
+        output.service = service();
+        output.endpoint = place(port);
+        node.execute(output.clone());
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
     for task in tasks {
@@ -510,11 +513,11 @@ async fn run_and_kill(folder: &std::path::Path) {
 /// The node is stopped gracefully, but before any timer has fired.
 #[tokio::test(start_paused = true)]
 async fn last_changes_survive_graceful_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     node.execute(register());
     node.close();
-    let node = open(folder.path());
+    let node = open(dir.path());
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
         tokio::spawn(Arc::clone(&node).run_save_loop()),
@@ -526,14 +529,14 @@ async fn last_changes_survive_graceful_restart() {
 
 #[tokio::test(start_paused = true)]
 async fn node_killed_after_first_registration_waits_for_clients() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_millis(250)).await;
     node.execute(register());
     tokio::time::sleep(Duration::from_millis(5)).await;
     running.abort();
-    let node = open(folder.path());
+    let node = open(dir.path());
     node.run_tick();
     assert_eq!(listed_count(&node).await, Err(Readiness::AwaitingClients));
 }
@@ -545,13 +548,13 @@ async fn single_node_restores_records_after_restart() {
         RecordFileCondition::Damaged,
         RecordFileCondition::Old,
     ] {
-        let folder = tempfile::tempdir().unwrap();
-        run_and_kill(folder.path()).await;
-        let file = folder.path().join("instances");
+        let dir = tempfile::tempdir().unwrap();
+        run_and_kill(dir.path()).await;
+        let file = dir.path().join("instances");
         match kept {
             RecordFileCondition::Whole => {}
             RecordFileCondition::Damaged => std::fs::write(&file, b"rnacosFR, but then").unwrap(),
-            RecordFileCondition::Old => WatermarkFile::in_directory(folder.path())
+            RecordFileCondition::Old => WatermarkFile::in_directory(dir.path())
                 .store(Watermark {
                     reserved: 1_000,
                     in_use: true,
@@ -559,13 +562,13 @@ async fn single_node_restores_records_after_restart() {
                 })
                 .unwrap(),
         }
-        let node = open(folder.path());
+        let node = open(dir.path());
         let running = tokio::spawn(Arc::clone(&node).run());
         let keeping = tokio::spawn(Arc::clone(&node).run_save_loop());
         tokio::time::sleep(Duration::from_millis(300)).await;
         let unknown = ServiceKey::new(&NamespaceId::default(), "g", "gone");
         assert_eq!(
-            node.readiness_of(&unknown),
+            node.service_readiness(&unknown),
             Readiness::AwaitingClients,
             "never empty"
         );
@@ -586,7 +589,7 @@ async fn single_node_restores_records_after_restart() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         running.abort();
         keeping.abort();
-        let node = open(folder.path());
+        let node = open(dir.path());
         let running = tokio::spawn(Arc::clone(&node).run());
         let keeping = tokio::spawn(Arc::clone(&node).run_save_loop());
         tokio::time::sleep(Duration::from_millis(300)).await;
@@ -601,7 +604,7 @@ async fn single_node_restores_records_after_restart() {
         running.abort();
         keeping.abort();
         // The file was rewritten in the meantime and contains only these instances.
-        let node = open(folder.path());
+        let node = open(dir.path());
         node.run_tick();
         assert_eq!(listed_count(&node).await, Ok(1));
     }
@@ -609,9 +612,9 @@ async fn single_node_restores_records_after_restart() {
 
 /// Identifies the file that the name refers to. Each rewrite creates another one.
 #[cfg(unix)]
-fn inode(folder: &std::path::Path) -> u64 {
+fn inode(dir: &std::path::Path) -> u64 {
     use std::os::unix::fs::MetadataExt as _;
-    std::fs::metadata(folder.join("instances"))
+    std::fs::metadata(dir.join("instances"))
         .expect("it is there")
         .ino()
 }
@@ -619,8 +622,8 @@ fn inode(folder: &std::path::Path) -> u64 {
 #[cfg(unix)]
 #[tokio::test(start_paused = true)]
 async fn record_file_is_rewritten_only_when_mostly_outdated() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let say = |record: &str| {
         for port in 1..=1_200 {
             let instance = Instance {
@@ -637,24 +640,24 @@ async fn record_file_is_rewritten_only_when_mostly_outdated() {
         node.save_now();
     };
     node.save_now();
-    let first = inode(folder.path());
+    let first = inode(dir.path());
     for record in ["a", "b"] {
         say(record);
-        assert_eq!(inode(folder.path()), first, "every second change counts");
+        assert_eq!(inode(dir.path()), first, "every second change counts");
     }
     say("c");
     say("d");
-    assert_ne!(inode(folder.path()), first);
-    let again = open(folder.path());
+    assert_ne!(inode(dir.path()), first);
+    let again = open(dir.path());
     again.run_tick();
     assert_eq!(again.stats().copies, 1_200);
 }
 
 #[tokio::test(start_paused = true)]
 async fn cluster_waits_for_clients_before_serving_saved_records() {
-    let folder = tempfile::tempdir().unwrap();
-    run_and_kill(folder.path()).await;
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    run_and_kill(dir.path()).await;
+    let node = open(dir.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(14)).await;
@@ -672,9 +675,9 @@ async fn cluster_waits_for_clients_before_serving_saved_records() {
 /// no instance data; it would make the older local record override the newer one.
 #[tokio::test(start_paused = true)]
 async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    run_and_kill(folder.path()).await;
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    run_and_kill(dir.path()).await;
+    let node = open(dir.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(8)).await;
@@ -689,7 +692,7 @@ async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
 
 #[tokio::test(start_paused = true)]
 async fn restarted_registry_serves_only_after_loading_replicated_state() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let (reads, fails) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
     let (count, broken) = (Arc::clone(&reads), Arc::clone(&fails));
     let rows = move || {
@@ -699,7 +702,7 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
             false => Ok(vec![persistent_instance(80)]),
         }
     };
-    let node = open_with(folder.path(), Box::new(rows));
+    let node = open_with_rows(dir.path(), Box::new(rows));
     let running = tokio::spawn(Arc::clone(&node).run());
     let ports = || {
         let view = node.with_registry(|registry, _| registry.view(&service(), &Filter::default()));
@@ -724,8 +727,8 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
 
 #[tokio::test(start_paused = true)]
 async fn suspended_single_node_resumes_with_its_records() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let hung_up = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&hung_up);
     node.set_disconnect_clients(Box::new(move || flag.store(true, Relaxed)));
@@ -752,8 +755,8 @@ async fn suspended_single_node_resumes_with_its_records() {
 
 #[tokio::test(start_paused = true)]
 async fn disabled_expiry_keeps_instances_but_not_tombstones() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = open(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let node = open(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(1)).await;
     node.set_expiry(false);
@@ -763,7 +766,7 @@ async fn disabled_expiry_keeps_instances_but_not_tombstones() {
     assert_eq!(node.execute(gone.clone()), OperationResult::Yes);
     gone.what = OperationKind::Deregister;
     assert_eq!(node.execute(gone), OperationResult::Yes);
-    let records = || node.with_registry(|registry, _| registry.own_records());
+    let records = || node.with_registry(|registry, _| registry.own_record_count());
     assert_eq!(records(), 2);
     tokio::time::sleep(Duration::from_secs(1_200)).await;
     assert_eq!(records(), 1);
@@ -774,27 +777,27 @@ async fn disabled_expiry_keeps_instances_but_not_tombstones() {
 
 #[tokio::test(start_paused = true)]
 async fn changes_applied_during_read_take_precedence() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     // The read has fetched its data but is slow to return it; the applier continues in the meantime.
-    let (begun, begins) = std::sync::mpsc::sync_channel(1);
+    let (started, begins) = std::sync::mpsc::sync_channel(1);
     let (goes_on, go_on) = std::sync::mpsc::sync_channel::<()>(1);
     let go_on = std::sync::Mutex::new(go_on);
     let opened = AtomicBool::new(false);
     let rows = move || {
         if opened.swap(true, Relaxed) {
-            begun.send(()).expect("the test waits");
+            started.send(()).expect("the test waits");
             go_on.lock().unwrap().recv().expect("the test goes on");
         }
         Ok(vec![persistent_instance(80), persistent_instance(81)])
     };
-    let node = open_with(folder.path(), Box::new(rows));
+    let node = open_with_rows(dir.path(), Box::new(rows));
     node.lock().fed = RowLoadState::No;
     node.read_rows(&mut RowLoader::default());
     begins.recv().expect("it is read");
     let gone = match persistent_instance(80) {
-        Replicated::Instance {
+        ReplicatedNamingValue::Instance {
             service, endpoint, ..
-        } => Replicated::Instance {
+        } => ReplicatedNamingValue::Instance {
             service,
             endpoint,
             set: None,
@@ -814,8 +817,8 @@ async fn changes_applied_during_read_take_precedence() {
     );
 }
 
-fn persistent_instance(port: u16) -> Replicated {
-    Replicated::Instance {
+fn persistent_instance(port: u16) -> ReplicatedNamingValue {
+    ReplicatedNamingValue::Instance {
         service: service(),
         endpoint: Endpoint::new("10.0.0.1", port, ""),
         set: Some(StoredInstance {

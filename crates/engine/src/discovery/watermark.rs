@@ -4,9 +4,9 @@
 use storage::{Watermark, WatermarkFile};
 
 /// How far the high-water mark is set ahead of the logical clock, in milliseconds.
-const AHEAD_MS: u64 = 60_000;
+const WATERMARK_LEAD_MS: u64 = 60_000;
 /// The high-water mark is raised when the logical clock is within this many milliseconds of it.
-const RENEW_MS: u64 = 30_000;
+const WATERMARK_RENEWAL_MARGIN_MS: u64 = 30_000;
 /// The offset between the operation clock and the wall clock is written again when it has changed by more than this
 /// many milliseconds.
 const OFFSET_TOLERANCE_MS: u64 = 500;
@@ -72,12 +72,12 @@ impl StampWatermark {
         };
         let floor = last.reserved.max(wall_ms);
         let stored = Watermark {
-            reserved: floor + AHEAD_MS,
+            reserved: floor + WATERMARK_LEAD_MS,
             ..last
         };
         let stored = match file.store(stored) {
             // The old high-water mark is due for renewal, which is retried until there is free space.
-            Err(error) if error.is_full() => Watermark { reserved: 0, ..last },
+            Err(error) if error.is_disk_full() => Watermark { reserved: 0, ..last },
             written => written.map(|()| stored)?,
         };
         let reserve = StampWatermark {
@@ -90,14 +90,14 @@ impl StampWatermark {
             floor,
             records_floor: wall_ms.saturating_add(last.ahead_ms),
             held: last.in_use,
-            away_ms: wall_ms.saturating_sub(last.reserved.saturating_sub(AHEAD_MS)),
+            away_ms: wall_ms.saturating_sub(last.reserved.saturating_sub(WATERMARK_LEAD_MS)),
         })
     }
 
     /// True if the file has to be rewritten. If the node no longer has any instances, recording that can wait until the
     /// next regular write.
-    pub(super) fn is_due(&self, known: RestartInfo) -> bool {
-        known.lists_ms + RENEW_MS >= self.stored.reserved
+    pub(super) fn is_rewrite_due(&self, known: RestartInfo) -> bool {
+        known.lists_ms + WATERMARK_RENEWAL_MARGIN_MS >= self.stored.reserved
             || (known.in_use && !self.stored.in_use)
             || known.ahead_ms.abs_diff(self.stored.ahead_ms) > OFFSET_TOLERANCE_MS
     }
@@ -113,7 +113,7 @@ impl StampWatermark {
     /// Raises the high-water mark. Blocks. If the write fails, clients can still register, and the write is retried.
     /// Timestamps then increase across a restart only if the wall clock does.
     pub(super) fn renew(&mut self, known: RestartInfo) {
-        self.write(known.lists_ms + AHEAD_MS, known);
+        self.write(known.lists_ms + WATERMARK_LEAD_MS, known);
     }
 
     fn write(&mut self, reserved: u64, known: RestartInfo) {
@@ -145,9 +145,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn restart_begins_above_issued_stamps() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = WatermarkFile::in_directory(folder.path());
+    fn restart_begins_above_issued_timestamps() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(dir.path());
         let left = StampWatermark::open(file.clone(), 1_000_000).unwrap();
         assert_eq!((left.floor, left.held), (1_000_000, false));
         let mut reserve = left.reserve;
@@ -156,20 +156,23 @@ mod tests {
             ahead_ms: 7,
             in_use,
         };
-        assert!(!reserve.is_due(known(1_000_001, false)));
+        assert!(!reserve.is_rewrite_due(known(1_000_001, false)));
         assert!(
-            reserve.is_due(known(1_000_001, true)),
+            reserve.is_rewrite_due(known(1_000_001, true)),
             "that there is something is told at once"
         );
         reserve.renew(known(1_040_000, true));
-        assert!(!reserve.is_due(known(1_050_000, true)));
-        assert!(!reserve.is_due(known(1_050_000, false)));
-        assert!(reserve.is_due(known(1_070_000, true)));
+        assert!(!reserve.is_rewrite_due(known(1_050_000, true)));
+        assert!(!reserve.is_rewrite_due(known(1_050_000, false)));
+        assert!(reserve.is_rewrite_due(known(1_070_000, true)));
         let moved = RestartInfo {
             ahead_ms: 600,
             ..known(1_050_000, true)
         };
-        assert!(reserve.is_due(moved), "by that much acts would be out of order");
+        assert!(
+            reserve.is_rewrite_due(moved),
+            "by that much acts would be out of order"
+        );
         // The wall clock was set back.
         let left = StampWatermark::open(file.clone(), 5).unwrap();
         assert_eq!((left.floor, left.held, left.away_ms), (1_100_000, true, 0));
@@ -183,8 +186,8 @@ mod tests {
 
     #[test]
     fn graceful_restarts_do_not_advance_clock() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = WatermarkFile::in_directory(folder.path());
+        let dir = tempfile::tempdir().unwrap();
+        let file = WatermarkFile::in_directory(dir.path());
         let mut wall_ms = 1_000_000;
         for _ in 0..100 {
             let left = StampWatermark::open(file.clone(), wall_ms).unwrap();

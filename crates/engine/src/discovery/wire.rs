@@ -15,7 +15,7 @@ use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, R
 use domain::distro::{IncompleteData, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
+    BUCKET_COUNT, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
     Revision, Stamp,
 };
 
@@ -39,7 +39,7 @@ pub fn encode_message(message: &Message) -> Bytes {
             knows_origin: knows.and_then(|(origin, _)| origin_to_wire(origin)),
             knows_revision: knows.map(|(_, revision)| revision.0).unwrap_or_default(),
             lacks: lacks.is_some(),
-            awaits_ms: awaits_ms(lacks),
+            awaits_ms: client_wait_ms_to_wire(lacks),
         }),
         Message::Changes(batch) => Wire::Changes(pb::Batch {
             origin: origin_to_wire(batch.origin),
@@ -58,12 +58,12 @@ pub fn encode_message(message: &Message) -> Bytes {
             lacks,
             begin_again,
         } => Wire::Verify(pb::Verify {
-            heard: heard.iter().map(heard_to_wire).collect(),
+            heard: heard.iter().map(origin_digest_to_wire).collect(),
             clock: times.lists.0,
             acts_clock: times.records.0,
             lacks: lacks.is_some(),
             begin_again: *begin_again,
-            awaits_ms: awaits_ms(lacks),
+            awaits_ms: client_wait_ms_to_wire(lacks),
         }),
         Message::Alive { times } => Wire::Alive(pb::Alive {
             clock: times.lists.0,
@@ -77,14 +77,14 @@ pub fn encode_message(message: &Message) -> Bytes {
         } => Wire::Ask(pb::Ask {
             origin: origin_to_wire(*origin),
             buckets: buckets.iter().map(|bucket| *bucket as u32).collect(),
-            after: after.as_ref().map(name_to_wire),
+            after: after.as_ref().map(record_key_to_wire),
         }),
         Message::Bucket(bucket) => Wire::Bucket(pb::Bucket {
             origin: origin_to_wire(bucket.origin),
             bucket: bucket.bucket as u32,
             through: bucket.through.0,
             services: deltas_to_wire(&bucket.deltas),
-            after: bucket.after.as_ref().map(name_to_wire),
+            after: bucket.after.as_ref().map(record_key_to_wire),
             more: bucket.more,
         }),
         Message::Stamps(stamps) => Wire::Stamps(pb::Stamps {
@@ -106,48 +106,52 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
     };
     Ok(Some(match wire {
         Wire::Hello(hello) => Message::Hello {
-            origin: origin(hello.origin)?,
+            origin: required_origin_from_wire(hello.origin)?,
             knows: hello
                 .knows_origin
                 .map(|origin| (origin_from_wire(origin), Revision(hello.knows_revision))),
-            lacks: lacks(hello.lacks, hello.awaits_ms),
+            lacks: incomplete_data_from_wire(hello.lacks, hello.awaits_ms),
         },
         Wire::Changes(batch) => Message::Changes(Arc::new(Batch {
-            origin: origin(batch.origin)?,
+            origin: required_origin_from_wire(batch.origin)?,
             from: Revision(batch.from),
             through: Revision(batch.through),
-            deltas: deltas(batch.services)?,
+            deltas: deltas_from_wire(batch.services)?,
         })),
         Wire::Known(known) => Message::Known {
-            origin: origin(known.origin)?,
+            origin: required_origin_from_wire(known.origin)?,
             known: Revision(known.known),
             go_on: known.go_on,
         },
         Wire::Verify(verify) => Message::Verify {
-            heard: verify.heard.into_iter().map(heard).collect::<Result<_, _>>()?,
-            times: times(verify.clock, verify.acts_clock),
-            lacks: lacks(verify.lacks, verify.awaits_ms),
+            heard: verify
+                .heard
+                .into_iter()
+                .map(origin_digest_from_wire)
+                .collect::<Result<_, _>>()?,
+            times: logical_times_from_wire(verify.clock, verify.acts_clock),
+            lacks: incomplete_data_from_wire(verify.lacks, verify.awaits_ms),
             begin_again: verify.begin_again,
         },
         Wire::Alive(alive) => Message::Alive {
-            times: times(alive.clock, alive.acts_clock),
+            times: logical_times_from_wire(alive.clock, alive.acts_clock),
         },
         Wire::Tell(pb::Tell {}) => Message::AskVerify,
         Wire::Ask(ask) => Message::Ask {
-            origin: origin(ask.origin)?,
-            buckets: buckets(ask.buckets)?,
-            after: ask.after.map(name).transpose()?,
+            origin: required_origin_from_wire(ask.origin)?,
+            buckets: buckets_from_wire(ask.buckets)?,
+            after: ask.after.map(record_key_from_wire).transpose()?,
         },
         Wire::Bucket(all) => Message::Bucket(BucketPage {
-            origin: origin(all.origin)?,
-            bucket: bucket(all.bucket)?,
+            origin: required_origin_from_wire(all.origin)?,
+            bucket: bucket_from_wire(all.bucket)?,
             through: Revision(all.through),
-            after: all.after.map(name).transpose()?,
+            after: all.after.map(record_key_from_wire).transpose()?,
             more: all.more,
-            deltas: deltas(all.services)?,
+            deltas: deltas_from_wire(all.services)?,
         }),
         Wire::Stamps(all) => {
-            let stamped = |one: pb::ServiceStamp| Ok((service(one.service)?, Stamp(one.stamp)));
+            let stamped = |one: pb::ServiceStamp| Ok((service_from_wire(one.service)?, Stamp(one.stamp)));
             let stamps: Result<_, WireError> = all.stamps.into_iter().map(stamped).collect();
             Message::Stamps(stamps?)
         }
@@ -210,42 +214,42 @@ fn origin_from_wire(origin: pb::Origin) -> Origin {
     Origin { node, boot }
 }
 
-fn origin(origin: Option<pb::Origin>) -> Result<Origin, WireError> {
+fn required_origin_from_wire(origin: Option<pb::Origin>) -> Result<Origin, WireError> {
     origin
         .map(origin_from_wire)
         .ok_or(WireError::Impossible("missing origin"))
 }
 
-fn bucket(bucket: u32) -> Result<usize, WireError> {
+fn bucket_from_wire(bucket: u32) -> Result<usize, WireError> {
     let bucket = bucket as usize;
     let impossible = WireError::Impossible("bucket out of range");
-    (bucket < BUCKETS).then_some(bucket).ok_or(impossible)
+    (bucket < BUCKET_COUNT).then_some(bucket).ok_or(impossible)
 }
 
-fn buckets(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
+fn buckets_from_wire(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
     // The response contains all records of each requested bucket.
-    if asked.len() > BUCKETS {
+    if asked.len() > BUCKET_COUNT {
         return Err(WireError::Impossible("too many buckets"));
     }
-    asked.into_iter().map(bucket).collect()
+    asked.into_iter().map(bucket_from_wire).collect()
 }
 
-fn awaits_ms(lacks: &Option<IncompleteData>) -> u64 {
+fn client_wait_ms_to_wire(lacks: &Option<IncompleteData>) -> u64 {
     lacks.map(|lacks| lacks.awaits_ms).unwrap_or_default()
 }
 
-fn times(lists: u64, records: u64) -> LogicalTimes {
+fn logical_times_from_wire(lists: u64, records: u64) -> LogicalTimes {
     LogicalTimes {
         lists: Stamp(lists),
         records: Stamp(records),
     }
 }
 
-fn lacks(lacks: bool, awaits_ms: u64) -> Option<IncompleteData> {
+fn incomplete_data_from_wire(lacks: bool, awaits_ms: u64) -> Option<IncompleteData> {
     lacks.then_some(IncompleteData { awaits_ms })
 }
 
-fn heard_to_wire(heard: &OriginDigest) -> pb::Heard {
+fn origin_digest_to_wire(heard: &OriginDigest) -> pb::Heard {
     pb::Heard {
         origin: origin_to_wire(heard.origin),
         known: heard.known.0,
@@ -260,10 +264,10 @@ fn heard_to_wire(heard: &OriginDigest) -> pb::Heard {
     }
 }
 
-fn heard(heard: pb::Heard) -> Result<OriginDigest, WireError> {
-    let sums: Result<Box<[u64; BUCKETS]>, _> = heard.sums.into_boxed_slice().try_into();
+fn origin_digest_from_wire(heard: pb::Heard) -> Result<OriginDigest, WireError> {
+    let sums: Result<Box<[u64; BUCKET_COUNT]>, _> = heard.sums.into_boxed_slice().try_into();
     Ok(OriginDigest {
-        origin: origin(heard.origin)?,
+        origin: required_origin_from_wire(heard.origin)?,
         known: Revision(heard.known),
         newest: Revision(heard.newest.max(heard.known)),
         sums: sums.map_err(|_| WireError::Impossible("invalid digest size"))?,
@@ -280,7 +284,7 @@ fn service_to_wire(key: &ServiceKey) -> pb::Service {
     }
 }
 
-fn service(service: Option<pb::Service>) -> Result<ServiceKey, WireError> {
+fn service_from_wire(service: Option<pb::Service>) -> Result<ServiceKey, WireError> {
     let service = service.ok_or(WireError::Impossible("missing service"))?;
     let namespace = NamespaceId::new(&service.namespace);
     Ok(ServiceKey::new(&namespace, &service.group, &service.name))
@@ -293,9 +297,9 @@ fn stamp_to_wire((service, stamp): &(ServiceKey, Stamp)) -> pb::ServiceStamp {
     }
 }
 
-fn endpoint(ip: &str, port: u32, cluster: &str) -> Result<Endpoint, WireError> {
+fn endpoint_from_wire(ip: &str, port: u32, cluster: &str) -> Result<Endpoint, WireError> {
     let port = u16::try_from(port).map_err(|_| WireError::Impossible("port above 65535"))?;
-    Ok(Endpoint::exact(ip, port, cluster))
+    Ok(Endpoint::new_without_defaults(ip, port, cluster))
 }
 
 /// Groups consecutive changes of one service, so that its name is sent only once.
@@ -321,7 +325,7 @@ fn delta_to_wire(delta: &Delta) -> pb::Delta {
         ip: (&*endpoint.ip).into(),
         port: endpoint.port.into(),
         cluster: (&*endpoint.cluster).into(),
-        connection: connection_of(owner),
+        connection: owner_to_wire(owner),
         revision: delta.revision.0,
         stamp: delta
             .written
@@ -329,16 +333,18 @@ fn delta_to_wire(delta: &Delta) -> pb::Delta {
             .map(|(stamp, _)| stamp.0)
             .unwrap_or_default(),
         written: delta.written.as_ref().map(|(_, body)| match body {
-            Body::Live { instance, healthy } => pb::delta::Written::Live(live_to_wire(instance, *healthy)),
+            Body::Live { instance, healthy } => {
+                pb::delta::Written::Live(instance_with_health_to_wire(instance, *healthy))
+            }
             Body::Tombstone { keep_ms } => pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: *keep_ms }),
         }),
     }
 }
 
-fn deltas(services: Vec<pb::Deltas>) -> Result<Vec<Delta>, WireError> {
+fn deltas_from_wire(services: Vec<pb::Deltas>) -> Result<Vec<Delta>, WireError> {
     let mut all = Vec::with_capacity(services.iter().map(|group| group.deltas.len()).sum());
     for group in services {
-        let service = service(group.service)?;
+        let service = service_from_wire(group.service)?;
         for delta in group.deltas {
             all.push(delta_from_wire(&service, Stamp(group.service_stamp), delta)?);
         }
@@ -346,33 +352,33 @@ fn deltas(services: Vec<pb::Deltas>) -> Result<Vec<Delta>, WireError> {
     Ok(all)
 }
 
-fn name_to_wire(key: &RecordKey) -> pb::RecordName {
+fn record_key_to_wire(key: &RecordKey) -> pb::RecordName {
     pb::RecordName {
         service: Some(service_to_wire(&key.service)),
         ip: (&*key.endpoint.ip).into(),
         port: key.endpoint.port.into(),
         cluster: (&*key.endpoint.cluster).into(),
-        connection: connection_of(&key.owner),
+        connection: owner_to_wire(&key.owner),
     }
 }
 
-fn name(name: pb::RecordName) -> Result<RecordKey, WireError> {
+fn record_key_from_wire(name: pb::RecordName) -> Result<RecordKey, WireError> {
     Ok(RecordKey {
-        service: service(name.service)?,
-        endpoint: endpoint(&name.ip, name.port, &name.cluster)?,
-        owner: owner(&name.connection),
+        service: service_from_wire(name.service)?,
+        endpoint: endpoint_from_wire(&name.ip, name.port, &name.cluster)?,
+        owner: owner_from_wire(&name.connection),
     })
 }
 
 /// Returns the connection ID; empty for a record that is kept alive by heartbeats.
-fn connection_of(owner: &Owner) -> String {
+fn owner_to_wire(owner: &Owner) -> String {
     match owner {
         Owner::Beats => String::new(),
         Owner::Connection(id) => id.to_string(),
     }
 }
 
-fn owner(connection: &str) -> Owner {
+fn owner_from_wire(connection: &str) -> Owner {
     match connection {
         "" => Owner::Beats,
         id => Owner::Connection(id.into()),
@@ -380,11 +386,11 @@ fn owner(connection: &str) -> Owner {
 }
 
 fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta) -> Result<Delta, WireError> {
-    let owner = owner(&delta.connection);
+    let owner = owner_from_wire(&delta.connection);
     let body = match delta.written {
         None => None,
         Some(pb::delta::Written::Live(live)) => {
-            let (instance, healthy) = live_from_wire(live)?;
+            let (instance, healthy) = instance_with_health_from_wire(live)?;
             let instance = Arc::new(instance);
             Some(Body::Live { instance, healthy })
         }
@@ -398,7 +404,7 @@ fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta)
     Ok(Delta {
         key: RecordKey {
             service: service.clone(),
-            endpoint: endpoint(&delta.ip, delta.port, &delta.cluster)?,
+            endpoint: endpoint_from_wire(&delta.ip, delta.port, &delta.cluster)?,
             owner,
         },
         revision: Revision(delta.revision),
@@ -431,14 +437,14 @@ fn instance_from_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     })
 }
 
-fn live_to_wire(instance: &Instance, healthy: bool) -> pb::Live {
+fn instance_with_health_to_wire(instance: &Instance, healthy: bool) -> pb::Live {
     pb::Live {
         instance: Some(instance_to_wire(instance)),
         unhealthy: !healthy,
     }
 }
 
-fn live_from_wire(live: pb::Live) -> Result<(Instance, bool), WireError> {
+fn instance_with_health_from_wire(live: pb::Live) -> Result<(Instance, bool), WireError> {
     let instance = live.instance.ok_or(WireError::Impossible("missing instance"))?;
     Ok((instance_from_wire(instance)?, !live.unhealthy))
 }
@@ -451,7 +457,9 @@ fn operation_to_wire(operation: &InstanceOperation) -> pb::Act {
         port: operation.endpoint.port.into(),
         cluster: (&*operation.endpoint.cluster).into(),
         what: Some(match &operation.what {
-            OperationKind::Register { instance, healthy } => Wire::Register(live_to_wire(instance, *healthy)),
+            OperationKind::Register { instance, healthy } => {
+                Wire::Register(instance_with_health_to_wire(instance, *healthy))
+            }
             OperationKind::Deregister => Wire::Deregister(pb::Deregister { anywhere: false }),
             OperationKind::DeregisterAnywhere => Wire::Deregister(pb::Deregister { anywhere: true }),
             OperationKind::Beat { full } => Wire::Beat(pb::Beat {
@@ -466,7 +474,7 @@ fn operation_from_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, 
     let what = match operation.what {
         None => return Ok(None),
         Some(Wire::Register(live)) => {
-            let (instance, healthy) = live_from_wire(live)?;
+            let (instance, healthy) = instance_with_health_from_wire(live)?;
             OperationKind::Register {
                 instance: Arc::new(instance),
                 healthy,
@@ -479,8 +487,8 @@ fn operation_from_wire(operation: pb::Act) -> Result<Option<InstanceOperation>, 
         },
     };
     Ok(Some(InstanceOperation {
-        service: service(operation.service)?,
-        endpoint: endpoint(&operation.ip, operation.port, &operation.cluster)?,
+        service: service_from_wire(operation.service)?,
+        endpoint: endpoint_from_wire(&operation.ip, operation.port, &operation.cluster)?,
         what,
     }))
 }
@@ -521,9 +529,9 @@ fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
     };
     let record = match done.word {
         None => None,
-        Some(record) => deltas(vec![record])?
+        Some(record) => deltas_from_wire(vec![record])?
             .pop()
-            .map(|delta| Ok::<_, WireError>((origin(done.origin)?, delta)))
+            .map(|delta| Ok::<_, WireError>((required_origin_from_wire(done.origin)?, delta)))
             .transpose()?,
     };
     Ok(Reply {

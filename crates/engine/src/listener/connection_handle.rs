@@ -134,7 +134,7 @@ impl ConnectionHandle {
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub async fn unblocked(&self) {
+    pub async fn wait_until_unblocked(&self) {
         loop {
             let notified = self.unblocked.notified();
             if !self.is_blocked() {
@@ -183,7 +183,7 @@ impl ConnectionHandle {
 pub(super) struct ConnectionCommands(u32);
 
 impl ConnectionCommands {
-    pub(super) fn has(self, order: ConnectionCommand) -> bool {
+    pub(super) fn contains(self, order: ConnectionCommand) -> bool {
         self.0 & order as u32 != 0
     }
 }

@@ -19,10 +19,14 @@ use tracing::debug;
 
 use super::coalescing_waker::CoalescingWaker;
 use super::connection_handle::{ConnectionCommand, ConnectionHandle, ConnectionStream};
-use super::{ConnectionHandler, GrpcStatus, STOPPING, Server, TLS_REQUIRED, TOO_MANY_CONNECTIONS, reject};
+use super::{
+    ConnectionHandler, GrpcStatus, SERVER_STOPPING_STATUS, Server, TLS_REQUIRED, TOO_MANY_CONNECTIONS, reject,
+};
 use crate::clock;
-use crate::cluster::{Exchange, InboundConnection, PeerAuthState, WINDOW_BYTES as PEER_WINDOW_BYTES};
-use crate::urgent::urgent;
+use crate::cluster::{
+    InboundConnection, PeerAuthState, PeerRequestExchange, WINDOW_BYTES as PEER_WINDOW_BYTES,
+};
+use crate::urgent::run_urgent;
 
 /// The HTTP/2 connection.
 pub(super) type Http2Connection = h2::server::Connection<ConnectionStream, Bytes>;
@@ -74,7 +78,7 @@ impl ConnectionTask {
         let visit = server
             .door
             .as_ref()
-            .map(|door| door.register_connection(line.remote));
+            .map(|test_server| test_server.register_connection(line.remote));
         if let (Some(visit), Some(channel)) = (&visit, line.channel_binding()) {
             visit.set_tls_binding(channel);
         }
@@ -96,7 +100,7 @@ impl ConnectionTask {
             guest: None,
         };
         task.line.register_waker(&Waker::from(task.own.clone()));
-        task.close_in(if reserved {
+        task.set_close_deadline(if reserved {
             task.server.limits.proof_within
         } else {
             task.server.limits.first_request_within
@@ -112,32 +116,32 @@ impl ConnectionTask {
             polled => polled.map(|()| false),
         });
         if is_peer.await {
-            urgent(self).await;
+            run_urgent(self).await;
         }
     }
 
-    fn close_in(&mut self, within: Duration) {
+    fn set_close_deadline(&mut self, within: Duration) {
         self.deadline = Some(Box::pin(sleep_until(clock::now() + within)));
     }
 
     /// Executes the commands sent by other tasks.
     fn execute_commands(&mut self) {
         let orders = self.line.take_commands();
-        if orders.has(ConnectionCommand::LookAtStanding) {
+        if orders.contains(ConnectionCommand::LookAtStanding) {
             self.poll_auth_state();
         }
-        if orders.has(ConnectionCommand::AllGo) {
+        if orders.contains(ConnectionCommand::AllGo) {
             self.drain(self.server.limits.drain_within);
         }
-        if orders.has(ConnectionCommand::ClientsGo) && !self.is_peer {
+        if orders.contains(ConnectionCommand::ClientsGo) && !self.is_peer {
             self.reserved = true;
             if self.guest.is_some() {
                 self.drain(self.server.limits.drain_within);
             } else if self.deadline.is_none() {
-                self.close_in(self.server.limits.proof_within);
+                self.set_close_deadline(self.server.limits.proof_within);
             }
         }
-        if orders.has(ConnectionCommand::HangUp) {
+        if orders.contains(ConnectionCommand::HangUp) {
             self.draining = false;
             self.drain(DISCONNECT_GRACE_PERIOD);
         }
@@ -147,7 +151,7 @@ impl ConnectionTask {
     fn drain(&mut self, within: Duration) {
         if !self.draining {
             self.draining = true;
-            self.close_in(within);
+            self.set_close_deadline(within);
             self.http.graceful_shutdown();
             if let Some(guest) = &self.guest {
                 guest.on_closing();
@@ -182,11 +186,11 @@ impl ConnectionTask {
         }
     }
 
-    fn dispatch(&mut self, cx: &mut Context<'_>, exchange: Exchange) {
+    fn dispatch(&mut self, cx: &mut Context<'_>, exchange: PeerRequestExchange) {
         if !self.has_asked {
             self.has_asked = true;
             if !self.reserved && !self.draining {
-                self.close_in(self.server.limits.registered_within);
+                self.set_close_deadline(self.server.limits.registered_within);
             }
         }
         if Arc::strong_count(&self.tasks) > self.server.limits.streams_max as usize {
@@ -216,7 +220,7 @@ impl ConnectionTask {
                 reject(
                     exchange.1,
                     if is_stopping {
-                        STOPPING
+                        SERVER_STOPPING_STATUS
                     } else {
                         TOO_MANY_CONNECTIONS
                     },
@@ -301,7 +305,7 @@ impl Future for ConnectionTask {
                 if !this.may_stay_open() {
                     return Poll::Ready(());
                 }
-                this.close_in(this.server.limits.registered_within);
+                this.set_close_deadline(this.server.limits.registered_within);
                 continue;
             }
             match this.http.poll_accept(own) {
@@ -336,7 +340,7 @@ impl Drop for ConnectionTask {
             self.server.reject_over_limit(self.line.remote);
         }
         if let Some(guest) = &self.guest {
-            guest.closed();
+            guest.on_closed();
         }
     }
 }

@@ -28,11 +28,11 @@ async fn peers_may_use_plaintext_when_clients_need_tls() {
     };
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
-        .required(true);
-    let server = TestListener::start_with(Limits::default(), Arc::new(Unimplemented), Some(tls));
+        .with_required(true);
+    let server = TestListener::start_with_tls(Limits::default(), Arc::new(Unimplemented), Some(tls));
     let mut client = server.connect().await;
-    assert_eq!(status(&mut client, None).await, "7");
-    let mut peer = server.peer().await;
+    assert_eq!(request_grpc_status(&mut client, None).await, "7");
+    let mut peer = server.connect_as_peer().await;
     let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
     assert!(matches!(reply, CallReply::Refused(refused) if refused.why == CallRejectionReason::Unavailable));
 }
@@ -46,20 +46,24 @@ async fn only_peers_are_accepted_above_limit() {
     };
     let server = TestListener::start(limits, Arc::new(Unimplemented));
     let mut first = server.connect().await;
-    assert_eq!(status(&mut first, None).await, "12");
+    assert_eq!(request_grpc_status(&mut first, None).await, "12");
     let mut second = server.connect().await;
     assert_eq!(
-        status(&mut second, None).await,
+        request_grpc_status(&mut second, None).await,
         "14",
         "a connection of the reserve serves no SDK"
     );
-    let mut peer = server.peer().await;
+    let mut peer = server.connect_as_peer().await;
     let reply = peer.call(&Call::Status, TEST_TIMEOUT).await.unwrap();
     assert!(matches!(reply, CallReply::Refused(refused) if refused.why == CallRejectionReason::Unavailable));
     let mut turned_away = TcpStream::connect(server.address).await.unwrap();
     // The connection is closed without sending a byte; a reset is equivalent.
     assert_eq!(turned_away.read(&mut [0; 1]).await.unwrap_or(0), 0);
-    assert_eq!(status(&mut first, None).await, "12", "those that are there stay");
+    assert_eq!(
+        request_grpc_status(&mut first, None).await,
+        "12",
+        "those that are there stay"
+    );
     let refused = server.metrics.turned_away.load(Ordering::Relaxed);
     assert_eq!(refused, 2, "one in words, one without");
 }
@@ -107,7 +111,7 @@ impl Handler for UnregisteredClient {
 }
 
 impl ConnectionHandler for UnregisteredClient {
-    fn handle(self: Arc<Self>, (_, respond): Exchange) -> BoxFuture<'static, ()> {
+    fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
         reject(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
@@ -136,8 +140,14 @@ async fn connection_that_never_registers_is_closed() {
 async fn oversized_headers_reject_only_that_request() {
     let server = TestListener::start(Limits::default(), Arc::new(Unimplemented));
     let mut send = server.connect().await;
-    assert_eq!(status(&mut send, Some("a".repeat(40 << 10))).await, "refused");
-    assert_eq!(status(&mut send, Some("a".repeat(8 << 10))).await, "12");
+    assert_eq!(
+        request_grpc_status(&mut send, Some("a".repeat(40 << 10))).await,
+        "refused"
+    );
+    assert_eq!(
+        request_grpc_status(&mut send, Some("a".repeat(8 << 10))).await,
+        "12"
+    );
 }
 
 #[tokio::test]
@@ -157,8 +167,8 @@ async fn open_streams_finish_on_shutdown() {
     handler.go_on.notify_one();
     assert_eq!(response.await.unwrap().headers()["grpc-status"], "12");
     drop(send);
-    assert!(server.shutdown.drained(TEST_TIMEOUT).await);
-    assert!(server.clients.drained(TEST_TIMEOUT).await);
+    assert!(server.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
+    assert!(server.clients.wait_for_tasks(TEST_TIMEOUT).await);
     assert_eq!(*handler.closed.lock().unwrap(), 1);
     assert!(
         TcpStream::connect(server.address).await.is_err(),
@@ -186,7 +196,7 @@ async fn unfinished_streams_are_aborted_at_deadline() {
     server.shutdown.begin();
     assert!(timeout(TEST_TIMEOUT, response).await.expect("cut").is_err());
     handler.go_on.notify_one();
-    assert!(server.shutdown.drained(TEST_TIMEOUT).await);
+    assert!(server.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
 }
 
 #[tokio::test]
@@ -211,16 +221,16 @@ struct TestListener {
 
 impl TestListener {
     fn start(limits: Limits, handler: Arc<dyn Handler>) -> TestListener {
-        TestListener::start_with(limits, handler, None)
+        TestListener::start_with_tls(limits, handler, None)
     }
 
-    fn start_with(limits: Limits, handler: Arc<dyn Handler>, tls: Option<Tls>) -> TestListener {
+    fn start_with_tls(limits: Limits, handler: Arc<dyn Handler>, tls: Option<Tls>) -> TestListener {
         let shutdown = Shutdown::new();
         let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), limits).unwrap();
         let listener = listener.with_tls(tls.map(Arc::new));
         let address = listener.local_address();
         let token = ClusterToken::new("secret");
-        let door = PeerServer::new(
+        let server = PeerServer::new(
             LocalIdentity::new(identity(1)),
             token,
             Arc::new(NoopPeerService),
@@ -229,7 +239,7 @@ impl TestListener {
         );
         let metrics = Arc::new(Grpc::new(std::iter::empty()));
         listener.serve(
-            Some(Arc::new(door)),
+            Some(Arc::new(server)),
             handler,
             metrics.clone(),
             &shutdown,
@@ -250,7 +260,7 @@ impl TestListener {
         send
     }
 
-    async fn peer(&self) -> PeerClient {
+    async fn connect_as_peer(&self) -> PeerClient {
         let credentials = Credentials::new(ClusterToken::new("secret"), CallerKind::Member, identity(2));
         let address = self.address.to_string();
         PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
@@ -274,13 +284,13 @@ fn identity(id: u64) -> Identity {
 struct NoopPeerService;
 
 impl PeerService for NoopPeerService {
-    fn raft(&self, _: &PeerIdentity, _: Vec<raft::Message>) {}
+    fn on_raft_messages(&self, _: &PeerIdentity, _: Vec<raft::Message>) {}
 
     fn call<'a>(&'a self, _: &'a PeerIdentity, _: Call) -> BoxFuture<'a, CallReply> {
-        Box::pin(async { CallReply::rejected(CallRejectionReason::Unavailable, "deaf") })
+        Box::pin(async { CallReply::rejection(CallRejectionReason::Unavailable, "deaf") })
     }
 
-    fn unreachable(&self, _: NodeId) {}
+    fn on_peer_unreachable(&self, _: NodeId) {}
 }
 
 /// A handler that responds only when the test releases it.
@@ -298,7 +308,7 @@ impl Handler for BlockingHandler {
 }
 
 impl ConnectionHandler for BlockingHandler {
-    fn handle(self: Arc<Self>, (_, respond): Exchange) -> BoxFuture<'static, ()> {
+    fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
         self.asked.notify_one();
         let go_on = self.go_on.clone();
         Box::pin(async move {
@@ -307,7 +317,7 @@ impl ConnectionHandler for BlockingHandler {
         })
     }
 
-    fn closed(&self) {
+    fn on_closed(&self) {
         *self.closed.lock().unwrap() += 1;
     }
 }
@@ -321,7 +331,7 @@ fn request(header: Option<String>) -> Request<()> {
 }
 
 /// The gRPC status of a request; "refused" if it was not accepted.
-async fn status(send: &mut SendRequest<Bytes>, header: Option<String>) -> String {
+async fn request_grpc_status(send: &mut SendRequest<Bytes>, header: Option<String>) -> String {
     let mut ready = send.clone().ready().await.unwrap();
     let (response, _stream) = ready.send_request(request(header), true).unwrap();
     match response.await {

@@ -9,7 +9,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 /// Name of the address file in the data directory.
-const FILE: &str = "address";
+const ADDRESS_FILE_NAME: &str = "address";
 
 /// The addresses of a running node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,14 +41,14 @@ impl NodeAddress {
     pub fn store(directory: &Path, http: SocketAddr, grpc_port: u16) -> io::Result<()> {
         let pid = std::process::id();
         let address = NodeAddress { http, grpc_port, pid };
-        fs::write(directory.join(FILE), serde_json::to_vec(&address)?)
+        fs::write(directory.join(ADDRESS_FILE_NAME), serde_json::to_vec(&address)?)
     }
 }
 
 impl LocalNode {
     /// Finds the node of a data directory. A node that is starting concurrently waits for the lock, which is released
     /// immediately.
-    pub fn of(directory: &Path) -> LocalNode {
+    pub fn from_data_dir(directory: &Path) -> LocalNode {
         let lock = storage::Paths {
             root: directory.to_owned(),
         }
@@ -59,7 +59,7 @@ impl LocalNode {
             Err(error) if error.kind() == ErrorKind::NotFound => return LocalNode::Stopped,
             Ok(Err(TryLockError::Error(_))) | Err(_) => return LocalNode::Unknown,
         }
-        let stored = fs::read(directory.join(FILE)).ok();
+        let stored = fs::read(directory.join(ADDRESS_FILE_NAME)).ok();
         let address = stored.and_then(|json| serde_json::from_slice::<NodeAddress>(&json).ok());
         // Windows does not let other processes read a locked file.
         let owner = fs::read_to_string(&lock)

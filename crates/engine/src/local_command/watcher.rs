@@ -26,8 +26,8 @@ impl DirectoryWatcher {
     ///
     /// # Errors
     /// The thread could not be spawned.
-    pub fn new(folder: &Path) -> io::Result<DirectoryWatcher> {
-        let reports = RenameWatcher::new(folder);
+    pub fn new(dir: &Path) -> io::Result<DirectoryWatcher> {
+        let reports = RenameWatcher::new(dir);
         if let Err(error) = &reports {
             tracing::debug!(%error, "file system notifications are not available");
         }
@@ -73,9 +73,9 @@ mod tests {
 
     #[tokio::test]
     async fn renamed_file_is_detected_immediately() {
-        let folder = tempfile::tempdir().unwrap();
-        let arrivals = DirectoryWatcher::new(folder.path()).unwrap();
-        let (draft, file) = (folder.path().join("errand.tmp"), folder.path().join("errand"));
+        let dir = tempfile::tempdir().unwrap();
+        let arrivals = DirectoryWatcher::new(dir.path()).unwrap();
+        let (draft, file) = (dir.path().join("errand.tmp"), dir.path().join("errand"));
         for _ in 0..3 {
             fs::write(&draft, "x").unwrap();
             fs::rename(&draft, &file).unwrap();

@@ -28,7 +28,7 @@ pub enum DnsOutcome {
 }
 
 /// Label values of the outcomes, in variant order.
-const RESULTS: [&str; 9] = [
+const OUTCOME_LABELS: [&str; 9] = [
     "answered",
     "empty",
     "unknown",
@@ -43,8 +43,8 @@ const RESULTS: [&str; 9] = [
 /// Counters of the DNS port.
 #[derive(Debug, Default)]
 pub struct Dns {
-    udp: [AtomicU64; RESULTS.len()],
-    tcp: [AtomicU64; RESULTS.len()],
+    udp: [AtomicU64; OUTCOME_LABELS.len()],
+    tcp: [AtomicU64; OUTCOME_LABELS.len()],
     /// Open TCP connections.
     pub connections: AtomicU64,
     /// TCP connections that were evicted in favour of new ones.
@@ -69,12 +69,12 @@ impl Dns {
             return families.iter().for_each(|family| page.header(family));
         };
         for (transport, counts) in [("udp", &counters.udp), ("tcp", &counters.tcp)] {
-            for (result, count) in RESULTS.into_iter().zip(counts) {
+            for (result, count) in OUTCOME_LABELS.into_iter().zip(counts) {
                 let labels = [("transport", transport), ("result", result)];
-                page.count(&names::DNS_QUESTIONS, &labels, count.load(Relaxed));
+                page.add_integer(&names::DNS_QUESTIONS, &labels, count.load(Relaxed));
             }
         }
-        page.count(&names::DNS_CONNECTIONS, &[], counters.connections.load(Relaxed));
-        page.count(&names::DNS_EVICTED, &[], counters.evicted.load(Relaxed));
+        page.add_integer(&names::DNS_CONNECTIONS, &[], counters.connections.load(Relaxed));
+        page.add_integer(&names::DNS_EVICTED, &[], counters.evicted.load(Relaxed));
     }
 }

@@ -141,7 +141,7 @@ impl Grpc {
         })
     }
 
-    fn used(&self) -> impl Iterator<Item = &Request> {
+    fn used_request_types(&self) -> impl Iterator<Item = &Request> {
         // The first type is always listed, so that these metrics exist from the start.
         let is_used = |(at, request): &(usize, &Request)| {
             *at == 0 || request.succeeded.load(Relaxed) + request.failed.load(Relaxed) > 0
@@ -152,7 +152,7 @@ impl Grpc {
 
     /// Adds the durations under their Nacos metric names.
     pub fn render_as_nacos(&self, page: &mut Page) {
-        for request in self.used() {
+        for request in self.used_request_types() {
             let labels = [("requestClass", request.name)];
             page.summary(&names::NACOS_GRPC, &labels, &request.duration.read());
         }
@@ -161,40 +161,40 @@ impl Grpc {
     /// Adds the metrics to the page. Request types without any request are omitted, except the first.
     pub fn render(&self, page: &mut Page) {
         let load = |count: &AtomicU64| count.load(Relaxed);
-        for request in self.used() {
+        for request in self.used_request_types() {
             for (count, result) in [(&request.succeeded, "success"), (&request.failed, "failure")] {
                 let labels = [("type", request.name), ("result", result)];
-                page.count(&names::GRPC_REQUESTS, &labels, load(count));
+                page.add_integer(&names::GRPC_REQUESTS, &labels, load(count));
             }
         }
-        for request in self.used() {
+        for request in self.used_request_types() {
             let labels = [("type", request.name)];
             page.histogram(&names::GRPC_DURATION, &labels, &request.duration.read());
         }
-        page.count(&names::GRPC_IN_FLIGHT, &[], load(&self.in_flight));
+        page.add_integer(&names::GRPC_IN_FLIGHT, &[], load(&self.in_flight));
         let (open, registered, peers) = (load(&self.open), load(&self.registered), load(&self.peers));
         let other = open.saturating_sub(registered + peers);
         for (kind, count) in [("client", registered), ("peer", peers), ("unregistered", other)] {
-            page.count(&names::GRPC_CONNECTIONS, &[("kind", kind)], count);
+            page.add_integer(&names::GRPC_CONNECTIONS, &[("kind", kind)], count);
         }
-        page.count(&names::GRPC_ACCEPTED, &[], load(&self.accepted));
+        page.add_integer(&names::GRPC_ACCEPTED, &[], load(&self.accepted));
         for (count, why) in [
             (&self.turned_away, "too_many"),
             (&self.not_http2, "not_http2"),
             (&self.kept_out, "clear_text"),
             (&self.uncertified, "no_certificate"),
         ] {
-            page.count(&names::GRPC_CONNECTIONS_REFUSED, &[("reason", why)], load(count));
+            page.add_integer(&names::GRPC_CONNECTIONS_REFUSED, &[("reason", why)], load(count));
         }
-        page.count(&names::GRPC_ACCEPT_ERRORS, &[], load(&self.accept_errors));
-        page.count(&names::GRPC_OVERRUN, &[], load(&self.overrun));
-        page.count(&names::GRPC_MALFORMED, &[], load(&self.malformed));
+        page.add_integer(&names::GRPC_ACCEPT_ERRORS, &[], load(&self.accept_errors));
+        page.add_integer(&names::GRPC_OVERRUN, &[], load(&self.overrun));
+        page.add_integer(&names::GRPC_MALFORMED, &[], load(&self.malformed));
         for (count, result) in [(&self.setups, "registered"), (&self.setups_refused, "refused")] {
-            page.count(&names::GRPC_SETUPS, &[("result", result)], load(count));
+            page.add_integer(&names::GRPC_SETUPS, &[("result", result)], load(count));
         }
-        page.count(&names::GRPC_PANICS, &[], load(&self.panics));
+        page.add_integer(&names::GRPC_PANICS, &[], load(&self.panics));
         let pushes = &self.pushes;
-        page.count(&names::GRPC_PUSHES, &[], load(&pushes.sent));
+        page.add_integer(&names::GRPC_PUSHES, &[], load(&pushes.sent));
         let results = [
             (&pushes.acked, "acked"),
             (&pushes.refused, "refused"),
@@ -202,12 +202,12 @@ impl Grpc {
             (&pushes.busy, "busy"),
         ];
         for (count, result) in results {
-            page.count(&names::GRPC_PUSH_RESULTS, &[("result", result)], load(count));
+            page.add_integer(&names::GRPC_PUSH_RESULTS, &[("result", result)], load(count));
         }
-        page.count(&names::GRPC_PUSH_RETRIES, &[], load(&pushes.retried));
-        page.count(&names::GRPC_PUSHES_GIVEN_UP, &[], load(&pushes.given_up));
-        page.count(&names::GRPC_DETECTIONS, &[], load(&self.detections));
-        page.count(&names::GRPC_DETECTION_CLOSES, &[], load(&self.detection_closes));
-        page.count(&names::GRPC_RESETS, &[], load(&self.resets));
+        page.add_integer(&names::GRPC_PUSH_RETRIES, &[], load(&pushes.retried));
+        page.add_integer(&names::GRPC_PUSHES_GIVEN_UP, &[], load(&pushes.given_up));
+        page.add_integer(&names::GRPC_DETECTIONS, &[], load(&self.detections));
+        page.add_integer(&names::GRPC_DETECTION_CLOSES, &[], load(&self.detection_closes));
+        page.add_integer(&names::GRPC_RESETS, &[], load(&self.resets));
     }
 }

@@ -87,14 +87,14 @@ impl Http {
         })
     }
 
-    fn used(&self) -> impl Iterator<Item = &Route> {
+    fn used_routes(&self) -> impl Iterator<Item = &Route> {
         let is_used = |route: &&Route| route.classes.iter().any(|count| count.load(Relaxed) > 0);
         self.routes.iter().filter(is_used)
     }
 
     /// Adds the durations under their Nacos metric names.
     pub fn render_as_nacos(&self, page: &mut Page) {
-        for route in self.used() {
+        for route in self.used_routes() {
             let labels = [("method", route.method), ("uri", route.path)];
             page.summary(&names::NACOS_HTTP, &labels, &route.duration.read());
         }
@@ -102,23 +102,23 @@ impl Http {
 
     /// Adds the metrics to the page. Routes without any request are omitted.
     pub fn render(&self, page: &mut Page) {
-        for route in self.used() {
+        for route in self.used_routes() {
             for (count, class) in route.classes.iter().zip(["1xx", "2xx", "3xx", "4xx", "5xx"]) {
                 let count = count.load(Relaxed);
                 if count > 0 {
                     let labels = [("method", route.method), ("path", route.path), ("status", class)];
-                    page.count(&names::HTTP_REQUESTS, &labels, count);
+                    page.add_integer(&names::HTTP_REQUESTS, &labels, count);
                 }
             }
         }
-        for route in self.used() {
+        for route in self.used_routes() {
             let labels = [("method", route.method), ("path", route.path)];
             page.histogram(&names::HTTP_DURATION, &labels, &route.duration.read());
         }
-        page.count(&names::HTTP_IN_FLIGHT, &[], self.in_flight.load(Relaxed));
-        page.count(&names::HTTP_CONNECTIONS, &[], self.connections.load(Relaxed));
-        page.count(&names::HTTP_CONNECTIONS_REFUSED, &[], self.refused.load(Relaxed));
-        page.count(&names::HTTP_ACCEPT_ERRORS, &[], self.accept_errors.load(Relaxed));
-        page.count(&names::HTTP_PANICS, &[], self.panics.load(Relaxed));
+        page.add_integer(&names::HTTP_IN_FLIGHT, &[], self.in_flight.load(Relaxed));
+        page.add_integer(&names::HTTP_CONNECTIONS, &[], self.connections.load(Relaxed));
+        page.add_integer(&names::HTTP_CONNECTIONS_REFUSED, &[], self.refused.load(Relaxed));
+        page.add_integer(&names::HTTP_ACCEPT_ERRORS, &[], self.accept_errors.load(Relaxed));
+        page.add_integer(&names::HTTP_PANICS, &[], self.panics.load(Relaxed));
     }
 }

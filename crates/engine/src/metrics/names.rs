@@ -218,7 +218,7 @@ families! {
 }
 
 /// Renders all metrics as a Markdown table.
-pub fn markdown() -> String {
+pub fn metrics_markdown_table() -> String {
     let mut text = String::from("| Metric | Kind | Meaning |\n|---|---|---|\n");
     for family in FAMILIES {
         text.push_str(&format!(

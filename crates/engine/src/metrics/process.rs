@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use storage::platform::{FileLimit, exhausted_limit};
+use storage::platform::{FileLimit, exhausted_file_limit};
 
 use super::names;
 use super::render::Page;
@@ -13,21 +13,21 @@ pub fn render(page: &mut Page) {
     let (Some(stat), Some((page_bytes, ticks))) = (Stat::read(), platform::kernel_units()) else {
         return;
     };
-    page.number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
-    page.count(&names::PROCESS_RSS, &[], stat.rss_pages * page_bytes);
-    page.count(&names::PROCESS_VSIZE, &[], stat.virtual_bytes);
+    page.add_number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
+    page.add_integer(&names::PROCESS_RSS, &[], stat.rss_pages * page_bytes);
+    page.add_integer(&names::PROCESS_VSIZE, &[], stat.virtual_bytes);
     if let Some(open) = platform::open_files() {
-        page.count(&names::PROCESS_FDS, &[], open);
+        page.add_integer(&names::PROCESS_FDS, &[], open);
     }
     if let Some(limit) = platform::open_files_max() {
-        page.count(&names::PROCESS_FDS_MAX, &[], limit);
+        page.add_integer(&names::PROCESS_FDS_MAX, &[], limit);
     }
-    page.count(&names::PROCESS_THREADS, &[], stat.threads);
+    page.add_integer(&names::PROCESS_THREADS, &[], stat.threads);
     let times = read_kernel_file("/proc/stat").unwrap_or_default();
     if let Some(times) = CpuTimes::parse(&times) {
-        page.number(&names::SYSTEM_CPU, &[], times.utilization_since_last());
+        page.add_number(&names::SYSTEM_CPU, &[], times.utilization_since_last());
     }
-    page.number(&names::SYSTEM_LOAD, &[], machine_load().load);
+    page.add_number(&names::SYSTEM_LOAD, &[], machine_load().load);
 }
 
 /// CPU times of the machine since boot, in ticks.
@@ -52,9 +52,9 @@ impl CpuTimes {
 
     /// CPU utilization since the previous call, or since boot on the first call.
     fn utilization_since_last(self) -> f64 {
-        static LAST: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
-        let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(share) = self.utilization_since(last.0) {
+        static LAST_CPU_READING: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
+        let mut last = LAST_CPU_READING.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(share) = self.utilization_since_reading(last.0) {
             *last = (self, share);
         }
         last.1
@@ -62,7 +62,7 @@ impl CpuTimes {
 
     /// CPU utilization since the reading `last`; `None` if no time has passed. The kernel can report slightly less idle
     /// time than before.
-    fn utilization_since(self, last: CpuTimes) -> Option<f64> {
+    fn utilization_since_reading(self, last: CpuTimes) -> Option<f64> {
         let total = self.total.checked_sub(last.total).filter(|total| *total > 0)?;
         let idle = self.idle.saturating_sub(last.idle);
         Some((1.0 - idle as f64 / total as f64).clamp(0.0, 1.0))
@@ -89,7 +89,7 @@ pub fn usage() -> Option<Usage> {
 
 /// Explains why connections cannot be accepted. If file descriptors are exhausted, the message also says what to do.
 pub fn accept_error_message(error: &std::io::Error) -> String {
-    let limit = match exhausted_limit(error) {
+    let limit = match exhausted_file_limit(error) {
         Some(FileLimit::Process) => {
             platform::open_files_max().map_or("none".to_owned(), |limit| limit.to_string())
         }
@@ -190,8 +190,8 @@ mod tests {
             total: 200,
             idle: 105,
         };
-        assert_eq!(after.utilization_since(before), Some(0.75));
-        assert_eq!(before.utilization_since(before), None);
+        assert_eq!(after.utilization_since_reading(before), Some(0.75));
+        assert_eq!(before.utilization_since_reading(before), None);
         assert_eq!(CpuTimes::parse("intr 1"), None);
     }
 

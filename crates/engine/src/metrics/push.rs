@@ -21,8 +21,8 @@ pub struct Push {
 impl Push {
     /// Adds the metrics to the page.
     pub fn render(&self, page: &mut Page) {
-        page.count(&names::PUSH_NOTIFICATIONS, &[], self.notifications.load(Relaxed));
-        page.count(&names::PUSH_REFUSED, &[], self.refused.load(Relaxed));
+        page.add_integer(&names::PUSH_NOTIFICATIONS, &[], self.notifications.load(Relaxed));
+        page.add_integer(&names::PUSH_REFUSED, &[], self.refused.load(Relaxed));
         page.histogram(&names::PUSH_DELAY, &[], &self.delay.read());
     }
 }
@@ -94,9 +94,9 @@ impl NamingPush {
     /// Adds the metrics to the page.
     pub fn render(&self, page: &mut Page) {
         for (count, result) in [(&self.succeeded, "acked"), (&self.failed, "failed")] {
-            page.count(&names::NAMING_PUSHES, &[("result", result)], count.load(Relaxed));
+            page.add_integer(&names::NAMING_PUSHES, &[("result", result)], count.load(Relaxed));
         }
-        page.count(
+        page.add_integer(
             &names::NAMING_SUBSCRIBERS_REFUSED,
             &[],
             self.refused.load(Relaxed),

@@ -25,15 +25,15 @@ impl Page {
     }
 
     /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
-    pub fn number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
+    pub fn add_number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
         self.header(family);
         self.sample(family.name, "", labels, None, value.into());
     }
 
     /// Adds an integer, which may be larger than a float can represent exactly.
-    pub fn count(&mut self, family: &Family, labels: &[Label<'_>], value: u64) {
-        self.number(family, labels, value as f64);
+    pub fn add_integer(&mut self, family: &Family, labels: &[Label<'_>], value: u64) {
+        self.add_number(family, labels, value as f64);
     }
 
     /// Adds a histogram.
@@ -77,8 +77,8 @@ impl Page {
     pub fn header(&mut self, family: &Family) {
         if self.current != family.name {
             self.current = family.name;
-            self.line(format_args!("# HELP {} {}", family.name, family.help));
-            self.line(format_args!("# TYPE {} {}", family.name, family.kind.as_str()));
+            self.write_line(format_args!("# HELP {} {}", family.name, family.help));
+            self.write_line(format_args!("# TYPE {} {}", family.name, family.kind.as_str()));
         }
     }
 
@@ -111,10 +111,10 @@ impl Page {
         if opened {
             self.text.push('}');
         }
-        self.line(format_args!(" {value}"));
+        self.write_line(format_args!(" {value}"));
     }
 
-    fn line(&mut self, arguments: std::fmt::Arguments<'_>) {
+    fn write_line(&mut self, arguments: std::fmt::Arguments<'_>) {
         // Writing to a String cannot fail.
         let _ok = self.text.write_fmt(arguments);
         self.text.push('\n');
@@ -129,9 +129,9 @@ mod tests {
     #[test]
     fn renders_text_format() {
         let mut page = Page::new();
-        page.count(&names::RAFT_TERM, &[], 3);
-        page.count(&names::RAFT_ROLE, &[("role", "leader")], 1);
-        page.count(&names::RAFT_ROLE, &[("role", "a\"b\\c\n")], 0);
+        page.add_integer(&names::RAFT_TERM, &[], 3);
+        page.add_integer(&names::RAFT_ROLE, &[("role", "leader")], 1);
+        page.add_integer(&names::RAFT_ROLE, &[("role", "a\"b\\c\n")], 0);
         let buckets = Buckets {
             bounds: vec![0.001, 1.0],
             counts: vec![1, 2, 3],

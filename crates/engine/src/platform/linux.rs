@@ -53,9 +53,9 @@ impl RenameWatcher {
     ///
     /// # Errors
     /// This process cannot watch any more directories.
-    pub fn new(folder: &Path) -> io::Result<RenameWatcher> {
+    pub fn new(dir: &Path) -> io::Result<RenameWatcher> {
         let reports = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
-        inotify::add_watch(&reports, folder, WatchFlags::MOVED_TO)?;
+        inotify::add_watch(&reports, dir, WatchFlags::MOVED_TO)?;
         Ok(RenameWatcher(reports))
     }
 

@@ -106,7 +106,7 @@ pub struct FileStamp {
 
 impl FileStamp {
     /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
-    pub fn of(path: &Path) -> Option<FileStamp> {
+    pub fn from_path(path: &Path) -> Option<FileStamp> {
         let about = fs::metadata(path).ok()?;
         Some(FileStamp {
             device: about.dev(),
@@ -126,16 +126,16 @@ pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
 ///
 /// # Errors
 /// The file cannot be opened.
-pub fn open_directory_lock(folder: &Path) -> io::Result<File> {
-    File::open(folder)
+pub fn open_directory_lock(dir: &Path) -> io::Result<File> {
+    File::open(dir)
 }
 
 /// Changes the owner of a file to the owner of a directory.
 ///
 /// # Errors
 /// This process is not permitted to change the owner.
-pub fn chown_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
-    let owner = fs::metadata(folder)?;
+pub fn chown_to_directory_owner(dir: &Path, file: &File) -> io::Result<()> {
+    let owner = fs::metadata(dir)?;
     if file.metadata()?.uid() != owner.uid() {
         fchown(file, Some(owner.uid()), Some(owner.gid()))?;
     }

@@ -76,7 +76,7 @@ pub struct FileStamp {
 
 impl FileStamp {
     /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
-    pub fn of(path: &Path) -> Option<FileStamp> {
+    pub fn from_path(path: &Path) -> Option<FileStamp> {
         let about = fs::metadata(path).ok()?;
         Some(FileStamp {
             size: about.len(),
@@ -92,14 +92,14 @@ pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
 }
 
 /// A directory cannot be locked, so this opens an empty file in it.
-pub fn open_directory_lock(folder: &Path) -> io::Result<File> {
+pub fn open_directory_lock(dir: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.write(true).create(true).truncate(false);
-    options.open(folder.join(".lock"))
+    options.open(dir.join(".lock"))
 }
 
 /// Does nothing: files inherit the permissions of their directory.
-pub fn chown_to_owner_of(_: &Path, _: &File) -> io::Result<()> {
+pub fn chown_to_directory_owner(_: &Path, _: &File) -> io::Result<()> {
     Ok(())
 }
 

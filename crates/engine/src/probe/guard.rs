@@ -41,7 +41,7 @@ impl AddressGuard {
 
     /// True if a check may contact this address. Names must be resolved first; the address checked here must be the one
     /// that is connected to.
-    pub fn allows(&self, address: IpAddr, port: u16) -> bool {
+    pub fn allows_address(&self, address: IpAddr, port: u16) -> bool {
         let address = address.to_canonical();
         if port == 0 || !self.ports.iter().any(|ports| ports.contains(&port)) {
             return false;
@@ -88,8 +88,8 @@ fn embedded_ipv4(address: Ipv6Addr) -> Option<IpAddr> {
 mod tests {
     use super::*;
 
-    fn allows(guard: &AddressGuard, address: &str) -> bool {
-        guard.allows(address.parse().expect("an address"), 80)
+    fn allows_address(guard: &AddressGuard, address: &str) -> bool {
+        guard.allows_address(address.parse().expect("an address"), 80)
     }
 
     #[test]
@@ -118,7 +118,7 @@ mod tests {
             "ff02::1",
             "fd00:ec2::254",
         ] {
-            assert!(!allows(&guard, refused), "{refused}");
+            assert!(!allows_address(&guard, refused), "{refused}");
         }
         for other_machine in [
             "10.0.0.1",
@@ -130,7 +130,7 @@ mod tests {
             "fd00::1",
             "2001:db8::1",
         ] {
-            assert!(allows(&guard, other_machine), "{other_machine}");
+            assert!(allows_address(&guard, other_machine), "{other_machine}");
         }
     }
 
@@ -140,12 +140,12 @@ mod tests {
             ["127.0.0.0/8", "fe80::/10", "169.254.7.7"].map(|text| text.parse().expect("a network"));
         let guard = AddressGuard::new(networks.into(), vec![80..=80, 8_000..=8_999]);
         for allowed in ["127.0.0.1", "127.255.0.1", "fe80::1", "169.254.7.7", "10.0.0.1"] {
-            assert!(allows(&guard, allowed), "{allowed}");
+            assert!(allows_address(&guard, allowed), "{allowed}");
         }
         for refused in ["169.254.169.254", "::1", "128.0.0.0.0"] {
-            assert!(refused.parse::<IpAddr>().is_err() || !allows(&guard, refused));
+            assert!(refused.parse::<IpAddr>().is_err() || !allows_address(&guard, refused));
         }
-        let at = |port| guard.allows(IpAddr::from([10, 0, 0, 1]), port);
+        let at = |port| guard.allows_address(IpAddr::from([10, 0, 0, 1]), port);
         assert!(at(8_000) && at(8_999) && !at(7_999) && !at(9_000) && !at(0) && !at(22));
     }
 }

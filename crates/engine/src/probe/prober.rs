@@ -66,10 +66,10 @@ impl Prober {
                 Err(found) => return found,
             },
         };
-        if !self.guard.allows(address.ip(), address.port()) {
+        if !self.guard.allows_address(address.ip(), address.port()) {
             return ProbeResult::Forbidden;
         }
-        let began = clock::now();
+        let started = clock::now();
         let found = match &*probe.checker {
             Checker::Tcp => self.connect(address).await.map(drop),
             Checker::Http(check) => match self.connect(address).await {
@@ -80,7 +80,7 @@ impl Prober {
         };
         match found {
             Ok(()) => ProbeResult::Well {
-                took_ms: u64::try_from((clock::now() - began).as_millis()).unwrap_or(u64::MAX),
+                took_ms: u64::try_from((clock::now() - started).as_millis()).unwrap_or(u64::MAX),
             },
             Err(found) => found,
         }
@@ -127,7 +127,7 @@ impl Prober {
                 .write_all(request_head(host, port, check).as_bytes())
                 .await
                 .ok()?;
-            status(&mut stream).await
+            read_http_status(&mut stream).await
         };
         match timeout(self.answer_timeout, exchange).await {
             Ok(Some(status)) if status == check.expected => Ok(()),
@@ -162,7 +162,7 @@ fn request_head(host: &str, port: u16, check: &HttpCheck) -> String {
 }
 
 /// Reads the status of an HTTP response; `None` if the response is not HTTP.
-async fn status(stream: &mut TcpStream) -> Option<u16> {
+async fn read_http_status(stream: &mut TcpStream) -> Option<u16> {
     let mut answer = [0; RESPONSE_BYTES_MAX];
     let mut read = 0;
     while let Some(rest) = answer.get_mut(read..).filter(|rest| !rest.is_empty()) {

@@ -16,7 +16,7 @@ use super::prober::Prober;
 use super::schedule::{InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 use crate::clock;
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Checker, Replicated};
+use domain::naming::{Checker, ReplicatedNamingValue};
 
 /// Maximum number of concurrent checks on a node. Additional ones wait.
 pub const CONCURRENT_CHECKS_MAX: usize = 64;
@@ -102,8 +102,8 @@ impl Probes {
     }
 
     /// Applies a change of the replicated state. Takes a short lock and never waits.
-    pub fn apply_change(&self, change: &Replicated) {
-        let instance = matches!(change, Replicated::Instance { set: Some(_), .. });
+    pub fn apply_change(&self, change: &ReplicatedNamingValue) {
+        let instance = matches!(change, ReplicatedNamingValue::Instance { set: Some(_), .. });
         if self.is_disabled() {
             if instance && !self.has_logged_off.swap(true, Ordering::Relaxed) {
                 tracing::info!(
@@ -113,24 +113,27 @@ impl Probes {
             }
             return;
         }
-        if matches!(change, Replicated::Instance { .. } | Replicated::Cluster { .. }) {
+        if matches!(
+            change,
+            ReplicatedNamingValue::Instance { .. } | ReplicatedNamingValue::Cluster { .. }
+        ) {
             self.lock().apply_change(self.now_ms(), change);
             self.changed.notify_one();
-            self.warn_of_mysql();
+            self.warn_about_mysql_checkers();
         }
     }
 
     /// Replaces all entries with the current replicated state, at startup or after a snapshot.
-    pub fn replace_all(&self, rows: impl IntoIterator<Item = Replicated>) {
+    pub fn replace_all(&self, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
         if self.is_disabled() {
             return;
         }
         self.lock().replace_all(self.now_ms(), rows);
         self.changed.notify_one();
-        self.warn_of_mysql();
+        self.warn_about_mysql_checkers();
     }
 
-    fn warn_of_mysql(&self) {
+    fn warn_about_mysql_checkers(&self) {
         if self.lock().mysql_seen > 0 && !self.has_warned_of_mysql.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 "health checks of type MYSQL are not supported: the health status of these instances changes only \
@@ -190,7 +193,7 @@ impl Probes {
                 break;
             };
             let asker = Arc::clone(&self.parts.asker);
-            let allowed = self.allows(&probe.checker);
+            let allowed = self.is_checker_allowed(&probe.checker);
             work.asking.spawn(async move {
                 let found = match allowed {
                     true => asker.check(&probe).await,
@@ -207,7 +210,7 @@ impl Probes {
         }
     }
 
-    fn allows(&self, checker: &Checker) -> bool {
+    fn is_checker_allowed(&self, checker: &Checker) -> bool {
         match (self.parts.allowed, checker) {
             (AllowedChecks::All, _) | (AllowedChecks::Tcp, Checker::Tcp) => true,
             (AllowedChecks::Off | AllowedChecks::Tcp, _) => false,

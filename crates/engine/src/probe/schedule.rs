@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Checker, ClusterMetadata, Replicated};
+use domain::naming::{Checker, ClusterMetadata, ReplicatedNamingValue};
 
 /// Number of consecutive equal results that change the health of an instance (Nacos: `checkTimes`).
 const HEALTH_CHANGE_THRESHOLD: u8 = 3;
@@ -141,7 +141,7 @@ struct IntervalBounds {
 }
 
 impl IntervalBounds {
-    fn of(checker: &Checker) -> IntervalBounds {
+    fn for_checker(checker: &Checker) -> IntervalBounds {
         match checker {
             Checker::Http(_) => IntervalBounds {
                 least_ms: 500,
@@ -164,9 +164,9 @@ impl IntervalBounds {
 
 impl ProbeSchedule {
     /// Applies a change of the replicated state.
-    pub fn apply_change(&mut self, now_ms: u64, change: &Replicated) {
+    pub fn apply_change(&mut self, now_ms: u64, change: &ReplicatedNamingValue) {
         match change {
-            Replicated::Cluster {
+            ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
                 set,
@@ -174,7 +174,7 @@ impl ProbeSchedule {
                 self.set_cluster(service, cluster, set.as_ref());
                 self.schedule_cluster(now_ms, service, cluster);
             }
-            Replicated::Instance {
+            ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
                 set,
@@ -200,14 +200,16 @@ impl ProbeSchedule {
                     last: None,
                 };
                 self.instances.insert(place.clone(), checked);
-                self.schedule_first(now_ms, place);
+                self.schedule_first_check(now_ms, place);
             }
-            Replicated::Service { .. } | Replicated::Override { .. } | Replicated::Copy { .. } => {}
+            ReplicatedNamingValue::Service { .. }
+            | ReplicatedNamingValue::Override { .. }
+            | ReplicatedNamingValue::Copy { .. } => {}
         }
     }
 
     /// Replaces all entries with the current replicated state.
-    pub fn replace_all(&mut self, now_ms: u64, rows: impl IntoIterator<Item = Replicated>) {
+    pub fn replace_all(&mut self, now_ms: u64, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
         self.clusters.clear();
         self.instances.clear();
         self.due.clear();
@@ -245,20 +247,20 @@ impl ProbeSchedule {
         let of_cluster = of_service.filter(|((_, endpoint), _)| endpoint.cluster == *cluster);
         let places: Vec<InstanceKey> = of_cluster.map(|(place, _)| place.clone()).collect();
         for place in places {
-            self.schedule_first(now_ms, place);
+            self.schedule_first_check(now_ms, place);
         }
     }
 
-    fn schedule_first(&mut self, now_ms: u64, place: InstanceKey) {
+    fn schedule_first_check(&mut self, now_ms: u64, place: InstanceKey) {
         let hash = xxhash_rust::xxh3::xxh3_64_with_seed(
             place.1.ip.as_bytes(),
             xxhash_rust::xxh3::xxh3_64_with_seed(place.0.as_bytes(), place.1.port.into()),
         );
-        self.schedule_at(now_ms + INITIAL_DELAY_MS + hash % INITIAL_JITTER_MS, place);
+        self.schedule_check(now_ms + INITIAL_DELAY_MS + hash % INITIAL_JITTER_MS, place);
     }
 
     /// Schedules the next check of an instance if its cluster has checks. This invalidates any other check of it.
-    fn schedule_at(&mut self, at_ms: u64, place: InstanceKey) {
+    fn schedule_check(&mut self, at_ms: u64, place: InstanceKey) {
         let checker = self.checker_and_port(&place).0;
         let Some(checked) = self.instances.get_mut(&place) else {
             return;
@@ -307,7 +309,7 @@ impl ProbeSchedule {
                     checked.equal.1 = 0;
                     checked.last = None;
                 }
-                self.schedule_at(now_ms + OWNERSHIP_RECHECK_MS, place);
+                self.schedule_check(now_ms + OWNERSHIP_RECHECK_MS, place);
                 continue;
             }
             let (checker, port) = self.checker_and_port(&place);
@@ -327,7 +329,7 @@ impl ProbeSchedule {
         probe: Probe,
         found: ProbeResult,
     ) -> Option<(InstanceKey, bool)> {
-        let bounds = IntervalBounds::of(&probe.checker);
+        let bounds = IntervalBounds::for_checker(&probe.checker);
         let checked = self.instances.get_mut(&probe.place)?;
         if checked.number != probe.number {
             return None;
@@ -350,7 +352,7 @@ impl ProbeSchedule {
         let sure = checked.equal.1 >= HEALTH_CHANGE_THRESHOLD || matches!(found, ProbeResult::Dead(_));
         let is_change = sure && asked && checked.healthy != well;
         let at_ms = now_ms + checked.normal_ms;
-        self.schedule_at(at_ms, probe.place.clone());
+        self.schedule_check(at_ms, probe.place.clone());
         // Returned with every later result until the replicated state has changed, because a proposal may fail.
         is_change.then_some((probe.place, well))
     }
@@ -377,15 +379,15 @@ mod tests {
     use domain::model::NamespaceId;
     use domain::naming::StoredInstance;
 
-    const ILL: ProbeResult = ProbeResult::Ill(CheckFailure::NoConnection);
-    const DEAD: ProbeResult = ProbeResult::Dead(CheckFailure::Refused);
+    const CONNECT_TIMEOUT_RESULT: ProbeResult = ProbeResult::Ill(CheckFailure::NoConnection);
+    const CONNECTION_REFUSED_RESULT: ProbeResult = ProbeResult::Dead(CheckFailure::Refused);
 
     fn service() -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", "s")
     }
 
-    fn instance(port: u16, healthy: Option<bool>) -> Replicated {
-        Replicated::Instance {
+    fn instance(port: u16, healthy: Option<bool>) -> ReplicatedNamingValue {
+        ReplicatedNamingValue::Instance {
             service: service(),
             endpoint: Endpoint::new("10.0.0.1", port, "c"),
             set: healthy.map(|healthy| StoredInstance {
@@ -395,8 +397,8 @@ mod tests {
         }
     }
 
-    fn cluster(checker: &str, port: Option<u16>) -> Replicated {
-        Replicated::Cluster {
+    fn cluster(checker: &str, port: Option<u16>) -> ReplicatedNamingValue {
+        ReplicatedNamingValue::Cluster {
             service: service(),
             cluster: "c".into(),
             set: Some(ClusterMetadata {
@@ -414,7 +416,7 @@ mod tests {
         (at_ms, plan.take_due(at_ms, |_| true).expect("it is due"))
     }
 
-    fn is_change(plan: &mut ProbeSchedule, found: ProbeResult) -> Option<bool> {
+    fn next_health_change(plan: &mut ProbeSchedule, found: ProbeResult) -> Option<bool> {
         let (at_ms, probe) = next(plan);
         let is_change = plan.record_result(at_ms, probe, found);
         is_change.map(|(_, healthy)| healthy)
@@ -431,20 +433,24 @@ mod tests {
         );
         assert_eq!((probe.port, &*probe.checker), (1, &Checker::Tcp));
         assert_eq!(plan.next_due_ms(), None, "one at a time");
-        assert_eq!(plan.record_result(at_ms, probe, ILL), None);
+        assert_eq!(plan.record_result(at_ms, probe, CONNECT_TIMEOUT_RESULT), None);
         let well = ProbeResult::Well { took_ms: 3 };
-        assert_eq!(is_change(&mut plan, well), None);
+        assert_eq!(next_health_change(&mut plan, well), None);
         for _ in 0..2 {
-            assert_eq!(is_change(&mut plan, ILL), None);
+            assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), None);
         }
-        assert_eq!(is_change(&mut plan, ILL), Some(false));
-        assert_eq!(is_change(&mut plan, ILL), Some(false), "the proposal was lost");
+        assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), Some(false));
+        assert_eq!(
+            next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT),
+            Some(false),
+            "the proposal was lost"
+        );
         plan.apply_change(1, &instance(1, Some(false)));
-        assert_eq!(is_change(&mut plan, ILL), None);
+        assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), None);
         for _ in 0..2 {
-            assert_eq!(is_change(&mut plan, well), None);
+            assert_eq!(next_health_change(&mut plan, well), None);
         }
-        assert_eq!(is_change(&mut plan, well), Some(true));
+        assert_eq!(next_health_change(&mut plan, well), Some(true));
     }
 
     #[test]
@@ -452,12 +458,15 @@ mod tests {
         let mut plan = ProbeSchedule::default();
         plan.apply_change(0, &instance(1, Some(true)));
         for _ in 0..5 {
-            assert_eq!(is_change(&mut plan, ProbeResult::Forbidden), None);
-            assert_eq!(is_change(&mut plan, ProbeResult::Unasked), None);
+            assert_eq!(next_health_change(&mut plan, ProbeResult::Forbidden), None);
+            assert_eq!(next_health_change(&mut plan, ProbeResult::Unasked), None);
         }
-        assert_eq!(is_change(&mut plan, DEAD), Some(false));
+        assert_eq!(
+            next_health_change(&mut plan, CONNECTION_REFUSED_RESULT),
+            Some(false)
+        );
         plan.apply_change(0, &instance(1, Some(false)));
-        assert_eq!(is_change(&mut plan, DEAD), None);
+        assert_eq!(next_health_change(&mut plan, CONNECTION_REFUSED_RESULT), None);
     }
 
     #[test]
@@ -470,15 +479,15 @@ mod tests {
         };
         assert_eq!(last(&plan), None);
         let refused = Some(CheckFailure::Refused);
-        for (found, told) in [
-            (ILL, (Some(CheckFailure::NoConnection), 1)),
-            (DEAD, (refused, 2)),
+        for (found, reported) in [
+            (CONNECT_TIMEOUT_RESULT, (Some(CheckFailure::NoConnection), 1)),
+            (CONNECTION_REFUSED_RESULT, (refused, 2)),
             (ProbeResult::Forbidden, (refused, 2)),
             (ProbeResult::Well { took_ms: 1 }, (None, 0)),
-            (DEAD, (refused, 1)),
+            (CONNECTION_REFUSED_RESULT, (refused, 1)),
         ] {
-            let _change = is_change(&mut plan, found);
-            assert_eq!(last(&plan), Some(told), "{found:?}");
+            let _change = next_health_change(&mut plan, found);
+            assert_eq!(last(&plan), Some(reported), "{found:?}");
         }
         let due_ms = plan.next_due_ms().expect("the next");
         assert_eq!(plan.take_due(due_ms, |_| false), None);
@@ -490,12 +499,12 @@ mod tests {
         let mut plan = ProbeSchedule::default();
         plan.apply_change(0, &instance(1, Some(true)));
         for result in [None, None, Some(false)] {
-            assert_eq!(is_change(&mut plan, ILL), result);
+            assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), result);
         }
         plan.apply_change(1, &instance(1, Some(false)));
         plan.apply_change(2, &instance(1, Some(true)));
         for result in [None, None, Some(false)] {
-            assert_eq!(is_change(&mut plan, ILL), result);
+            assert_eq!(next_health_change(&mut plan, CONNECT_TIMEOUT_RESULT), result);
         }
     }
 
@@ -510,7 +519,9 @@ mod tests {
         };
         let quick = ProbeResult::Well { took_ms: 1 };
         assert_eq!(gap(&mut plan, quick), 1_000);
-        let grown: Vec<u64> = (0..20).map(|_| gap(&mut plan, DEAD)).collect();
+        let grown: Vec<u64> = (0..20)
+            .map(|_| gap(&mut plan, CONNECTION_REFUSED_RESULT))
+            .collect();
         assert!(grown.is_sorted() && grown[0] > 1_000, "{grown:?}");
         assert!(grown[19] > 4_900 && grown[19] <= 5_000, "{grown:?}");
         assert!(gap(&mut plan, quick) < 5_000);
@@ -531,9 +542,9 @@ mod tests {
         assert!(matches!(&*probe.checker, Checker::Http(check) if &*check.path == "/up"));
         // The settings change during the check, so its result must be ignored.
         plan.apply_change(at_ms, &cluster("{\"type\":\"MYSQL\"}", None));
-        assert_eq!(plan.record_result(at_ms, probe, DEAD), None);
+        assert_eq!(plan.record_result(at_ms, probe, CONNECTION_REFUSED_RESULT), None);
         assert_eq!((plan.next_due_ms(), plan.mysql_seen), (None, 1));
-        let gone = Replicated::Cluster {
+        let gone = ReplicatedNamingValue::Cluster {
             service: service(),
             cluster: "c".into(),
             set: None,
@@ -553,7 +564,7 @@ mod tests {
             .take_due(far_ms + OWNERSHIP_RECHECK_MS, |_| true)
             .expect("now ours");
         plan.apply_change(0, &instance(1, None));
-        assert_eq!(plan.record_result(far_ms, probe, DEAD), None);
+        assert_eq!(plan.record_result(far_ms, probe, CONNECTION_REFUSED_RESULT), None);
         plan.apply_change(0, &instance(2, Some(true)));
         plan.apply_change(0, &instance(2, None));
         assert_eq!(plan.take_due(u64::MAX / 2, |_| true), None);

@@ -11,14 +11,14 @@ use tokio::sync::mpsc;
 use super::*;
 use crate::shutdown::Shutdown;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{ClusterMetadata, Replicated, StoredInstance};
+use domain::naming::{ClusterMetadata, ReplicatedNamingValue, StoredInstance};
 
 fn service() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
 }
 
-fn instance(port: u16, healthy: bool) -> Replicated {
-    Replicated::Instance {
+fn instance(port: u16, healthy: bool) -> ReplicatedNamingValue {
+    ReplicatedNamingValue::Instance {
         service: service(),
         endpoint: Endpoint::new("127.0.0.1", port, "c"),
         set: Some(StoredInstance {
@@ -28,8 +28,8 @@ fn instance(port: u16, healthy: bool) -> Replicated {
     }
 }
 
-fn cluster(checker: &str) -> Replicated {
-    Replicated::Cluster {
+fn cluster(checker: &str) -> ReplicatedNamingValue {
+    ReplicatedNamingValue::Cluster {
         service: service(),
         cluster: "c".into(),
         set: Some(ClusterMetadata {
@@ -45,7 +45,7 @@ type HealthReports = mpsc::Receiver<(u16, bool)>;
 
 /// Starts health checks whose reports are applied to the schedule, as the log would apply them.
 fn start(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc<Probes>, HealthReports) {
-    let (sender, told) = mpsc::channel(1_000);
+    let (sender, reported) = mpsc::channel(1_000);
     let probes: Arc<Mutex<Option<Arc<Probes>>>> = Arc::default();
     let log = Arc::clone(&probes);
     let report = move |changes: Vec<(ServiceKey, Endpoint, bool)>| {
@@ -61,8 +61,8 @@ fn start(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc
     let made = Probes::new(ProbesParts {
         allowed,
         asker: Arc::new(Prober {
-            connect_timeout: NEVER,
-            answer_timeout: NEVER,
+            connect_timeout: TEN_YEAR_TIMEOUT,
+            answer_timeout: TEN_YEAR_TIMEOUT,
             ..Prober::new(AddressGuard::new(networks.collect(), vec![1..=u16::MAX]))
         }),
         is_ours: Box::new(|_| true),
@@ -71,7 +71,7 @@ fn start(allowed: AllowedChecks, networks: &[&str], shutdown: &Shutdown) -> (Arc
     });
     *probes.lock().expect("the log") = Some(Arc::clone(&made));
     shutdown.spawn_while_running(Arc::clone(&made).run());
-    (made, told)
+    (made, reported)
 }
 
 /// Responds to every request with the currently configured status, and counts requests.
@@ -96,26 +96,34 @@ async fn http_server(status: Arc<AtomicU16>, asked: Arc<AtomicUsize>, shutdown: 
 
 /// Virtual time jumps from timer to timer while the kernel passes a byte from one end of a connection to the other.
 /// This timeout is long enough not to expire because of that.
-const NEVER: Duration = Duration::from_secs(10 * 365 * 86_400);
+const TEN_YEAR_TIMEOUT: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Waits in virtual time; fails if nothing happens in many years of it.
-async fn next(told: &mut HealthReports) -> (u16, bool) {
-    let told = tokio::time::timeout(NEVER, told.recv()).await;
-    told.expect("something is told").expect("the checks run")
+async fn next_health_report(reported: &mut HealthReports) -> (u16, bool) {
+    let reported = tokio::time::timeout(TEN_YEAR_TIMEOUT, reported.recv()).await;
+    reported.expect("something is told").expect("the checks run")
 }
 
 #[tokio::test(start_paused = true)]
 async fn open_port_is_healthy_and_closed_port_is_not() {
     let shutdown = Shutdown::new();
-    let (probes, mut told) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
+    let (probes, mut reported) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("its address").port();
     probes.apply_change(&instance(port, false));
-    assert_eq!(next(&mut told).await, (port, true), "after three results");
+    assert_eq!(
+        next_health_report(&mut reported).await,
+        (port, true),
+        "after three results"
+    );
     drop(listener);
-    assert_eq!(next(&mut told).await, (port, false), "refused: at once");
+    assert_eq!(
+        next_health_report(&mut reported).await,
+        (port, false),
+        "refused: at once"
+    );
     shutdown.begin();
-    assert!(shutdown.drained(Duration::from_secs(5)).await);
+    assert!(shutdown.wait_for_tasks(Duration::from_secs(5)).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -123,24 +131,24 @@ async fn http_status_is_checked_and_redirects_are_not_followed() {
     let shutdown = Shutdown::new();
     let (status, asked) = (Arc::new(AtomicU16::new(204)), Arc::default());
     let port = http_server(Arc::clone(&status), Arc::clone(&asked), &shutdown).await;
-    let (probes, mut told) = start(AllowedChecks::All, &["127.0.0.1"], &shutdown);
+    let (probes, mut reported) = start(AllowedChecks::All, &["127.0.0.1"], &shutdown);
     probes.apply_change(&cluster(
         "{\"type\":\"HTTP\",\"path\":\"/up\",\"expectedResponseCode\":204}",
     ));
     probes.apply_change(&instance(port, false));
-    assert_eq!(next(&mut told).await, (port, true));
+    assert_eq!(next_health_report(&mut reported).await, (port, true));
     assert!(asked.load(Ordering::Relaxed) >= 3);
     status.store(302, Ordering::Relaxed);
     let before = asked.load(Ordering::Relaxed);
-    assert_eq!(next(&mut told).await, (port, false));
+    assert_eq!(next_health_report(&mut reported).await, (port, false));
     assert!(
         asked.load(Ordering::Relaxed) >= before + 2,
         "it takes three of them"
     );
     status.store(204, Ordering::Relaxed);
-    assert_eq!(next(&mut told).await, (port, true));
+    assert_eq!(next_health_report(&mut reported).await, (port, true));
     status.store(404, Ordering::Relaxed);
-    assert_eq!(next(&mut told).await, (port, false));
+    assert_eq!(next_health_report(&mut reported).await, (port, false));
     shutdown.begin();
 }
 
@@ -171,7 +179,7 @@ async fn guard_checks_resolved_address() {
     let mut plan = ProbeSchedule::default();
     plan.apply_change(
         0,
-        &Replicated::Instance {
+        &ReplicatedNamingValue::Instance {
             service: service(),
             endpoint: Endpoint::new("localhost", port, "c"),
             set: Some(StoredInstance {
@@ -182,7 +190,7 @@ async fn guard_checks_resolved_address() {
     );
     let probe = plan.take_due(60_000, |_| true).expect("due");
     let strict = Prober {
-        connect_timeout: NEVER,
+        connect_timeout: TEN_YEAR_TIMEOUT,
         ..Prober::new(AddressGuard::default())
     };
     assert_eq!(strict.check(&probe).await, ProbeResult::Forbidden);
@@ -199,13 +207,13 @@ async fn no_check_runs_unless_allowed() {
         (AllowedChecks::All, &["127.0.0.0/8"][..], "{\"type\":\"MYSQL\"}"),
     ] {
         let shutdown = Shutdown::new();
-        let (probes, mut told) = start(allowed, networks, &shutdown);
+        let (probes, mut reported) = start(allowed, networks, &shutdown);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let port = listener.local_addr().expect("its address").port();
         probes.apply_change(&cluster(checker));
         probes.replace_all([cluster(checker), instance(port, false)]);
         let minute = Duration::from_secs(60);
-        let silent = tokio::time::timeout(minute, told.recv()).await;
+        let silent = tokio::time::timeout(minute, reported.recv()).await;
         assert!(silent.is_err(), "{allowed:?} {checker}: {silent:?}");
         let asked = tokio::time::timeout(minute, listener.accept()).await;
         assert!(asked.is_err(), "{allowed:?} {checker}");
@@ -216,7 +224,7 @@ async fn no_check_runs_unless_allowed() {
 #[tokio::test(start_paused = true)]
 async fn concurrent_checks_are_limited() {
     let shutdown = Shutdown::new();
-    let (probes, mut told) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
+    let (probes, mut reported) = start(AllowedChecks::Tcp, &["127.0.0.0/8"], &shutdown);
     // Ports without a listener. They are bound by the test, so that no other process can listen on them.
     let mut kept = Vec::new();
     for _ in 0..200 {
@@ -235,7 +243,7 @@ async fn concurrent_checks_are_limited() {
     }
     let mut dead = std::collections::BTreeSet::new();
     while dead.len() < ports.len() {
-        let (port, healthy) = next(&mut told).await;
+        let (port, healthy) = next_health_report(&mut reported).await;
         assert!(!healthy && dead.insert(port), "{port} is told once");
     }
     assert_eq!(dead, ports);

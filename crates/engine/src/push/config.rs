@@ -25,7 +25,7 @@ use domain::state::Event;
 pub(super) const WATCHES_PER_LOCK: usize = 256;
 
 /// Number of watchers that are marked dirty before the task yields.
-const MARKS_PER_YIELD: usize = 1_024;
+const WATCHERS_MARKED_PER_YIELD: usize = 1_024;
 
 /// Error: the memory budget for watches is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,12 +80,12 @@ impl DueChange {
     /// The Java server notifies all listeners. This server skips clients for which the content is the same before and
     /// after the change. The MD5 that a client last sent is not considered, because the client may have read different
     /// content since.
-    fn affects(&self, watcher: &ConfigWatcher) -> bool {
+    fn affects_watcher(&self, watcher: &ConfigWatcher) -> bool {
         match self.once.as_deref() {
             None => true,
             Some((before, after)) if before.grays.is_empty() && after.grays.is_empty() => true,
             Some((before, after)) => {
-                watcher.as_client(|client| before.seen_by(client) != after.seen_by(client))
+                watcher.as_client(|client| before.md5_for_client(client) != after.md5_for_client(client))
             }
         }
     }
@@ -148,7 +148,8 @@ impl ConfigPush {
             Event::ConfigChanged {
                 key, before, after, ..
             } if before.formal.is_some() != after.formal.is_some() => {
-                self.fuzzy.on_existence(key.clone(), after.formal.is_some());
+                self.fuzzy
+                    .on_existence_change(key.clone(), after.formal.is_some());
             }
             Event::Reloaded { .. } => self.fuzzy.on_reload(),
             _ => {}
@@ -211,14 +212,14 @@ impl ConfigPush {
                 let shared = self.lock();
                 let (watches, next) = shared
                     .listeners
-                    .watches_of_key_below(key, below, WATCHES_PER_LOCK);
+                    .watches_before_position(key, below, WATCHES_PER_LOCK);
                 below = next;
                 watches
                     .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
                     .collect()
             };
             for (watcher, slot) in step {
-                if change.affects(&watcher) {
+                if change.affects_watcher(&watcher) {
                     watcher.mark(slot, change.since);
                 }
                 yield_periodically(marked).await;
@@ -227,7 +228,7 @@ impl ConfigPush {
     }
 
     /// Registers a client without watches. `id` is the ID of its gRPC connection, empty for a long poll.
-    pub fn open(
+    pub fn register_client(
         self: &Arc<Self>,
         id: &str,
         ip: &str,
@@ -266,7 +267,7 @@ impl ConfigPush {
         tag: Option<&str>,
         keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
     ) -> Result<Watch, TooManyWatches> {
-        let mut watch = self.open("", ip, tag, None);
+        let mut watch = self.register_client("", ip, tag, None);
         let mut keys = keys.peekable();
         while keys.peek().is_some() {
             // On an error, dropping `watch` removes what was registered so far.
@@ -276,7 +277,7 @@ impl ConfigPush {
     }
 
     /// Addresses of the clients that listen to a config, and the version that each has.
-    pub fn listeners_of(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
+    pub fn listener_addresses(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(key);
         found
@@ -285,7 +286,7 @@ impl ConfigPush {
     }
 
     /// The clients that listen to a config, and the version that each has.
-    pub fn clients_of(&self, key: &ConfigKey) -> Vec<(Arc<ConfigWatcher>, ClientConfigVersion)> {
+    pub fn listening_clients(&self, key: &ConfigKey) -> Vec<(Arc<ConfigWatcher>, ClientConfigVersion)> {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(key);
         found
@@ -294,7 +295,7 @@ impl ConfigPush {
     }
 
     /// Number of clients that listen to a config, and the addresses of those that match a gray rule.
-    pub fn matching(&self, key: &ConfigKey, rule: &GrayRule) -> (usize, Vec<String>) {
+    pub fn listeners_matching_gray_rule(&self, key: &ConfigKey, rule: &GrayRule) -> (usize, Vec<String>) {
         let shared = self.lock();
         let (mut all, mut matching) = (0, Vec::new());
         for (watcher, ..) in shared.listeners.watches_of_key(key) {
@@ -368,7 +369,7 @@ impl ConfigPush {
     }
 
     /// Numbers of clients, of watched configs, and of watches.
-    pub fn load(&self) -> (usize, usize, usize) {
+    pub fn watch_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
         (listeners.watchers(), listeners.keys(), listeners.watches())
@@ -380,10 +381,10 @@ impl ConfigPush {
     }
 }
 
-/// Yields to other tasks after every [`MARKS_PER_YIELD`] calls.
+/// Yields to other tasks after every [`WATCHERS_MARKED_PER_YIELD`] calls.
 pub(super) async fn yield_periodically(marked: &mut usize) {
     *marked += 1;
-    if marked.is_multiple_of(MARKS_PER_YIELD) {
+    if marked.is_multiple_of(WATCHERS_MARKED_PER_YIELD) {
         tokio::task::yield_now().await;
     }
 }
@@ -397,14 +398,14 @@ mod tests {
     use super::super::listeners::Slot;
     use super::super::marks::ItemSelection;
     use super::*;
-    use crate::capacity::{WATCH_BYTES_MIN, connections_for};
+    use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
     use domain::model::{Md5, NamespaceId};
 
     fn key(name: &str) -> ConfigKey {
         ConfigKey::new(&NamespaceId::default(), "g", name)
     }
 
-    fn changed(name: &str) -> Event {
+    fn config_changed_event(name: &str) -> Event {
         Event::ConfigChanged {
             key: key(name),
             index: Index(1),
@@ -419,8 +420,8 @@ mod tests {
         push.watch(ip, None, keys).expect("there is room")
     }
 
-    async fn notified(watch: &Watch) -> Option<ItemSelection<Slot>> {
-        let due = tokio::time::timeout(Duration::from_secs(1), watch.watcher().due()).await;
+    async fn wait_for_notification(watch: &Watch) -> Option<ItemSelection<Slot>> {
+        let due = tokio::time::timeout(Duration::from_secs(1), watch.watcher().wait_for_changes()).await;
         due.ok().map(|due| due.which)
     }
 
@@ -428,19 +429,32 @@ mod tests {
     async fn change_wakes_only_its_watchers() {
         let push = ConfigPush::new(Arc::default());
         let (a, b) = (watch(&push, "1", &["x", "y"]), watch(&push, "2", &["y", "z"]));
-        push.on_change(vec![changed("x"), changed("none"), changed("x")]);
+        push.on_change(vec![
+            config_changed_event("x"),
+            config_changed_event("none"),
+            config_changed_event("x"),
+        ]);
         assert_eq!(push.lock().due.len(), 1, "what nobody watches is not kept");
         push.mark_changed().await;
-        assert_eq!(notified(&a).await, Some(ItemSelection::Some([Slot(0)].into())));
-        assert_eq!(notified(&b).await, None);
-        push.on_change(vec![changed("y")]);
+        assert_eq!(
+            wait_for_notification(&a).await,
+            Some(ItemSelection::Some([Slot(0)].into()))
+        );
+        assert_eq!(wait_for_notification(&b).await, None);
+        push.on_change(vec![config_changed_event("y")]);
         push.mark_changed().await;
-        assert_eq!(notified(&a).await, Some(ItemSelection::Some([Slot(1)].into())));
-        assert_eq!(notified(&b).await, Some(ItemSelection::Some([Slot(0)].into())));
+        assert_eq!(
+            wait_for_notification(&a).await,
+            Some(ItemSelection::Some([Slot(1)].into()))
+        );
+        assert_eq!(
+            wait_for_notification(&b).await,
+            Some(ItemSelection::Some([Slot(0)].into()))
+        );
         push.on_change(vec![Event::Reloaded { index: Index(9) }]);
         push.mark_changed().await;
         assert_eq!(
-            (notified(&a).await, notified(&b).await),
+            (wait_for_notification(&a).await, wait_for_notification(&b).await),
             (Some(ItemSelection::All), Some(ItemSelection::All))
         );
     }
@@ -452,11 +466,11 @@ mod tests {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let many = watch(&push, "1", &names);
         let one = watch(&push, "2", &["5"]);
-        assert_eq!(push.load(), (2, names.len(), names.len() + 1));
+        assert_eq!(push.watch_counts(), (2, names.len(), names.len() + 1));
         drop(many);
-        assert_eq!(push.load(), (1, 1, 1));
+        assert_eq!(push.watch_counts(), (1, 1, 1));
         drop(one);
-        assert_eq!(push.load(), (0, 0, 0));
+        assert_eq!(push.watch_counts(), (0, 0, 0));
         assert_eq!(push.lock().listeners.cost_bytes(), 0);
     }
 
@@ -467,7 +481,7 @@ mod tests {
         let mut long: Vec<_> = (0..128).map(name).collect();
         let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
         let held = push.watch("1", None, long).expect("there is room");
-        let before = push.load();
+        let before = push.watch_counts();
         let mut keys = [key("a"), key("b")];
         let refused = push.watch(
             "2",
@@ -476,7 +490,7 @@ mod tests {
         );
         assert!(matches!(refused, Err(TooManyWatches)));
         drop(refused);
-        assert_eq!(push.load(), before);
+        assert_eq!(push.watch_counts(), before);
         drop(held);
         drop(watch(&push, "2", &["a", "b"]));
     }
@@ -484,8 +498,8 @@ mod tests {
     #[test]
     fn listener_limit_grows_with_memory() {
         let taken_with = |memory_bytes| {
-            let capacity = Capacity::new(memory_bytes, connections_for(memory_bytes), usize::MAX);
-            let mut watch = ConfigPush::new(Arc::new(capacity)).open("", "1", None, None);
+            let capacity = Capacity::new(memory_bytes, connections_max_for_memory(memory_bytes), usize::MAX);
+            let mut watch = ConfigPush::new(Arc::new(capacity)).register_client("", "1", None, None);
             let mut long = key(&"d".repeat(1 << 20));
             std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Nothing).ok()).count()
         };
@@ -500,7 +514,9 @@ mod tests {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
             watch.add(&mut key(&name), ClientConfigVersion::Nothing).is_ok()
         };
-        let mut greedy: Vec<_> = (0..6).map(|_| push.open("", "1", None, None)).collect();
+        let mut greedy: Vec<_> = (0..6)
+            .map(|_| push.register_client("", "1", None, None))
+            .collect();
         let taken: Vec<usize> = greedy
             .iter_mut()
             .map(|watch| (0..).take_while(|number| add(watch, *number)).count())
@@ -514,7 +530,7 @@ mod tests {
             push.lock().listeners.cost_bytes() < WATCH_BYTES_MIN * 3 / 4,
             "{taken:?}"
         );
-        let mut other = push.open("", "2", None, None);
+        let mut other = push.register_client("", "2", None, None);
         assert!((0..80).all(|number| add(&mut other, number)), "10 MiB");
         // A client may reuse the budget that it has released.
         greedy[0].remove(Slot(0));
@@ -531,10 +547,10 @@ mod tests {
         let _first = push.watch("10.0.0.1", None, keys.iter_mut().zip(seen)).unwrap();
         let _second = watch(&push, "10.0.0.2", &["b"]);
         assert_eq!(
-            push.listeners_of(&key("a")),
+            push.listener_addresses(&key("a")),
             BTreeMap::from([("10.0.0.1".to_owned(), ClientConfigVersion::Md5(md5))])
         );
-        assert_eq!(push.listeners_of(&key("b")).len(), 2);
+        assert_eq!(push.listener_addresses(&key("b")).len(), 2);
         assert_eq!(
             push.configs_by_address("10.0.0.1"),
             BTreeMap::from([

@@ -75,8 +75,8 @@ impl ConfigWatcher {
     }
 
     /// Records that the client has received a version that it will report later; `None` once it has reported it.
-    pub fn set_received(&self, slot: Slot, md5: Option<Md5>) {
-        let mut received = self.received();
+    pub fn set_received_version(&self, slot: Slot, md5: Option<Md5>) {
+        let mut received = self.lock_received_versions();
         match md5 {
             Some(md5) => received.insert(slot, md5),
             None => received.remove(&slot),
@@ -85,14 +85,14 @@ impl ConfigWatcher {
 
     /// The version that the client has, given the one that it last reported.
     pub(super) fn version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
-        self.received()
+        self.lock_received_versions()
             .get(&slot)
             .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
 
     /// Marks a watch as changed.
     pub fn mark(&self, slot: Slot, since: Instant) {
-        if !seeded::has(Bug::NeverNotified) {
+        if !seeded::is_enabled(Bug::NeverNotified) {
             self.marks.mark(slot, since);
         }
     }
@@ -102,16 +102,16 @@ impl ConfigWatcher {
         self.marks.mark_all(since);
     }
 
-    /// Same as [`DirtyMarks::due`].
+    /// Same as [`DirtyMarks::wait_for_changes`].
     ///
     /// # Cancel safety
-    /// Same as [`DirtyMarks::due`].
-    pub async fn due(&self) -> MarkedItems<Slot> {
-        self.marks.due().await
+    /// Same as [`DirtyMarks::wait_for_changes`].
+    pub async fn wait_for_changes(&self) -> MarkedItems<Slot> {
+        self.marks.wait_for_changes().await
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn received(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
+    fn lock_received_versions(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
         self.received.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

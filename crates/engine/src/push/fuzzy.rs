@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
-use domain::model::Named;
+use domain::model::GroupedKey;
 use domain::seeded::{self, Bug};
 
 /// Maximum number of created or deleted names waiting to be processed. Above it, every client compares all names.
@@ -32,13 +32,13 @@ struct PendingFuzzyChanges<K> {
 /// Pending work for a client with fuzzy watches.
 #[derive(Debug)]
 pub struct FuzzyWatcher<K> {
-    marks: Mutex<FuzzyMarks<K>>,
+    marks: Mutex<FuzzyWatcherChanges<K>>,
     woken: Notify,
 }
 
 /// The changes that a client has to process; see [`FuzzyWatcher`].
 #[derive(Debug, PartialEq, Eq)]
-pub struct FuzzyMarks<K> {
+pub struct FuzzyWatcherChanges<K> {
     /// Names that were created or deleted.
     pub keys: BTreeSet<K>,
     /// True if all names have to be compared, because the state was replaced.
@@ -76,9 +76,9 @@ impl<K> Default for FuzzyWatcher<K> {
     }
 }
 
-impl<K> Default for FuzzyMarks<K> {
-    fn default() -> FuzzyMarks<K> {
-        FuzzyMarks {
+impl<K> Default for FuzzyWatcherChanges<K> {
+    fn default() -> FuzzyWatcherChanges<K> {
+        FuzzyWatcherChanges {
             keys: BTreeSet::new(),
             everything: false,
             nudged: false,
@@ -86,7 +86,7 @@ impl<K> Default for FuzzyMarks<K> {
     }
 }
 
-impl<K: Named> FuzzyWatcher<K> {
+impl<K: GroupedKey> FuzzyWatcher<K> {
     /// Wakes the client's task to process a new request of the client.
     pub fn wake(&self) {
         self.mark(|marks| marks.nudged = true);
@@ -96,27 +96,27 @@ impl<K: Named> FuzzyWatcher<K> {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn due(&self) -> FuzzyMarks<K> {
+    pub async fn wait_for_changes(&self) -> FuzzyWatcherChanges<K> {
         loop {
             let taken = std::mem::take(&mut *lock(&self.marks));
-            if taken != FuzzyMarks::default() {
+            if taken != FuzzyWatcherChanges::default() {
                 return taken;
             }
             self.woken.notified().await;
         }
     }
 
-    fn mark(&self, change: impl FnOnce(&mut FuzzyMarks<K>)) {
+    fn mark(&self, change: impl FnOnce(&mut FuzzyWatcherChanges<K>)) {
         change(&mut lock(&self.marks));
         self.woken.notify_one();
     }
 }
 
-impl<K: Named> FuzzyPush<K> {
+impl<K: GroupedKey> FuzzyPush<K> {
     /// Records that a name was created or deleted. Called on the applier's thread, in log order, after readers can see
     /// the change.
-    pub(super) fn on_existence(&self, key: K, exists: bool) {
-        if self.watchers.load(Relaxed) == 0 || seeded::has(Bug::FuzzyNeverNotified) {
+    pub(super) fn on_existence_change(&self, key: K, exists: bool) {
+        if self.watchers.load(Relaxed) == 0 || seeded::is_enabled(Bug::FuzzyNeverNotified) {
             return;
         }
         let mut due = lock(&self.due);
@@ -163,7 +163,7 @@ impl<K: Named> FuzzyPush<K> {
     }
 
     /// Allocates an ID for a new client.
-    pub fn open(&self) -> u64 {
+    pub fn allocate_client_id(&self) -> u64 {
         self.watchers.fetch_add(1, Relaxed) + 1
     }
 
@@ -192,14 +192,14 @@ impl<K: Named> FuzzyPush<K> {
     }
 
     /// Stores the result of a search.
-    pub fn finish_search(&self, text: &str, began: SearchId, keys: Vec<K>) {
-        self.index().finish_search(text, began, keys);
+    pub fn finish_search(&self, text: &str, started: SearchId, keys: Vec<K>) {
+        self.index().finish_search(text, started, keys);
     }
 
     /// The matching names, and whether there are more; `None` if they must be searched for first.
-    pub fn matched(&self, text: &str) -> Option<(BTreeSet<K>, bool)> {
+    pub fn matching_names(&self, text: &str) -> Option<(BTreeSet<K>, bool)> {
         let index = self.index();
-        let (keys, is_over) = index.matched(text)?;
+        let (keys, is_over) = index.matching_names(text)?;
         Some((keys.clone(), is_over))
     }
 

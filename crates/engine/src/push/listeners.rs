@@ -23,27 +23,27 @@ use std::sync::Arc;
 use slab::Slab;
 
 use crate::capacity::{Capacity, WatchKind};
-use domain::model::{ConfigKey, Named, ServiceKey};
+use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 
 /// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and the
 /// connection's own data. Tables that have just doubled take nearly this much (`loadtest capacity`).
 pub const WATCH_BYTES: usize = 200;
 
 /// A name that can be watched.
-pub trait WatchedName: Named {
+pub trait WatchedName: GroupedKey {
     /// The budget that watches of this kind of name are charged to.
-    const WATCHED: WatchKind;
+    const WATCH_KIND: WatchKind;
     /// Memory charged for the first watch of a name, in addition to twice the name's length, in bytes.
     const FIRST_WATCH_BYTES: usize;
 }
 
 impl WatchedName for ConfigKey {
-    const WATCHED: WatchKind = WatchKind::Configs;
+    const WATCH_KIND: WatchKind = WatchKind::Configs;
     const FIRST_WATCH_BYTES: usize = 512;
 }
 
 impl WatchedName for ServiceKey {
-    const WATCHED: WatchKind = WatchKind::Services;
+    const WATCH_KIND: WatchKind = WatchKind::Services;
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
@@ -91,14 +91,14 @@ struct WatchBackRef {
 impl WatchBackRef {
     fn new(watcher: WatcherId, slot: Slot) -> WatchBackRef {
         WatchBackRef {
-            watcher: narrow(watcher.0),
-            slot: narrow(slot.0),
+            watcher: index_to_u32(watcher.0),
+            slot: index_to_u32(slot.0),
         }
     }
 }
 
 /// Narrows an index to halve its memory usage. Four billion names or watchers would need terabytes.
-fn narrow(index: usize) -> u32 {
+fn index_to_u32(index: usize) -> u32 {
     u32::try_from(index).expect("the index fits in a u32")
 }
 
@@ -106,7 +106,7 @@ fn narrow(index: usize) -> u32 {
 struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
-    /// Memory of these watches if no other watcher shared their names, see [`Listeners::cost_of`].
+    /// Memory of these watches if no other watcher shared their names, see [`Listeners::sole_watch_bytes`].
     cost_bytes: usize,
 }
 
@@ -174,14 +174,15 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
             of_watcher.watches.reserve_exact(count / 4 + 4);
         }
         let slot = Slot(of_watcher.watches.insert(Watch {
-            key: narrow(key),
-            position: narrow(position),
+            key: index_to_u32(key),
+            position: index_to_u32(position),
             seen,
         }));
-        of_watcher.cost_bytes += Self::cost_of(name);
+        of_watcher.cost_bytes += Self::sole_watch_bytes(name);
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
-        self.capacity.charge(K::WATCHED, Self::charge_for(name, position));
+        self.capacity
+            .charge_watch_bytes(K::WATCH_KIND, Self::watch_charge_bytes(name, position));
         (slot, at_key.name.clone())
     }
 
@@ -205,9 +206,11 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
             self.watchers[moved.watcher as usize].watches[moved.slot as usize].position = watch.position;
         }
         self.watches -= 1;
-        self.capacity
-            .release(K::WATCHED, Self::charge_for(&key.name, key.watches.len()));
-        self.watchers[watcher.0].cost_bytes -= Self::cost_of(&key.name);
+        self.capacity.release_watch_bytes(
+            K::WATCH_KIND,
+            Self::watch_charge_bytes(&key.name, key.watches.len()),
+        );
+        self.watchers[watcher.0].cost_bytes -= Self::sole_watch_bytes(&key.name);
         if key.watches.is_empty() {
             let key = self.keys.remove(at);
             self.by_name.remove(&key.name);
@@ -249,7 +252,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
 
     /// At most `max` watches of a name before position `below` of its list, and the position for the next call; 0 if
     /// there are no more.
-    pub fn watches_of_key_below(
+    pub fn watches_before_position(
         &self,
         name: &K,
         below: usize,
@@ -309,7 +312,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
 
     /// Memory charged to all watches, in bytes.
     pub fn cost_bytes(&self) -> usize {
-        self.capacity.watch_bytes(K::WATCHED)
+        self.capacity.watch_bytes(K::WATCH_KIND)
     }
 
     /// True if a watcher may add watches, which is the case while it uses less than a quarter of the remaining budget.
@@ -321,18 +324,18 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
             .watchers
             .get(watcher.0)
             .map_or(0, |watcher| watcher.cost_bytes);
-        own < self.capacity.watch_bytes_left(K::WATCHED) / WATCHER_QUOTA_DIVISOR
+        own < self.capacity.watch_bytes_left(K::WATCH_KIND) / WATCHER_QUOTA_DIVISOR
     }
 
     /// Memory charged for the only watch of a name, in bytes.
-    pub fn cost_of(name: &K) -> usize {
-        K::FIRST_WATCH_BYTES + 2 * name.text_bytes()
+    pub fn sole_watch_bytes(name: &K) -> usize {
+        K::FIRST_WATCH_BYTES + 2 * name.byte_len()
     }
 
     /// Memory charged for a watch whose name has this many other watches, in bytes.
-    fn charge_for(name: &K, others: usize) -> usize {
+    fn watch_charge_bytes(name: &K, others: usize) -> usize {
         match others {
-            0 => Self::cost_of(name),
+            0 => Self::sole_watch_bytes(name),
             _ => WATCH_BYTES,
         }
     }
@@ -459,7 +462,7 @@ mod tests {
                 assert_eq!(found, model.watches_of_key(&name), "seed {seed} {name}");
                 let (mut walked, mut below) = (Vec::new(), usize::MAX);
                 while below > 0 {
-                    let (step, next) = listeners.watches_of_key_below(&name, below, 2);
+                    let (step, next) = listeners.watches_before_position(&name, below, 2);
                     walked.extend(step.map(|(owner, slot, _)| (*owner, slot.0)));
                     below = next;
                 }
@@ -479,13 +482,13 @@ mod tests {
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::cost_of(name))
+                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::sole_watch_bytes(name))
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
             let further = (model.0.len() - names.len()) * WATCH_BYTES;
             let first = names
                 .into_iter()
-                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::cost_of);
+                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::sole_watch_bytes);
             assert_eq!(
                 listeners.cost_bytes(),
                 first.sum::<usize>() + further,

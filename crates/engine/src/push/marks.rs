@@ -73,7 +73,7 @@ impl<K: Ord> DirtyMarks<K> {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped: marks are taken in the poll that returns them.
-    pub async fn due(&self) -> MarkedItems<K> {
+    pub async fn wait_for_changes(&self) -> MarkedItems<K> {
         loop {
             if let Some(due) = self.take() {
                 return due;
@@ -109,28 +109,28 @@ mod tests {
         for (slot, since) in [(2, late), (1, early), (2, late)] {
             marks.mark(slot, since);
         }
-        let due = marks.due().await;
+        let due = marks.wait_for_changes().await;
         assert_eq!(due.which, ItemSelection::Some([1, 2].into()));
         assert_eq!(due.since, early);
         marks.mark(3, late);
         marks.mark_all(late);
         marks.mark(4, early);
         assert_eq!(
-            marks.due().await,
+            marks.wait_for_changes().await,
             MarkedItems {
                 which: ItemSelection::All,
                 since: early
             }
         );
         // The stored notification of marks that were already taken wakes the task once, which callers do not notice.
-        let nothing = tokio::time::timeout(Duration::from_secs(60), marks.due()).await;
+        let nothing = tokio::time::timeout(Duration::from_secs(60), marks.wait_for_changes()).await;
         assert!(nothing.is_err());
     }
 
     #[tokio::test]
     async fn mark_wakes_waiting_task() {
         let marks = DirtyMarks::default();
-        let (due, ()) = tokio::join!(marks.due(), async { marks.mark(0, clock::now()) });
+        let (due, ()) = tokio::join!(marks.wait_for_changes(), async { marks.mark(0, clock::now()) });
         assert_eq!(due.which, ItemSelection::Some([0].into()));
     }
 }

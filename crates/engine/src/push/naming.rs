@@ -16,7 +16,7 @@ use super::config::{WATCHES_PER_LOCK, yield_periodically};
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
 use super::marks::DirtyMarks;
-use super::pacing::{Pacing, window};
+use super::pacing::{Pacing, coalescing_window};
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::NamingPush as Counters;
@@ -96,24 +96,24 @@ impl NamingPush {
     pub fn on_events(&self, events: Vec<RegistryEvent>) {
         let now = clock::now();
         let mut shared = self.lock();
-        let before = shared.pacing.wakes_at();
+        let before = shared.pacing.next_deadline();
         for event in events {
             match event {
-                RegistryEvent::Changed { .. } if seeded::has(Bug::NeverNotified) => {}
+                RegistryEvent::Changed { .. } if seeded::is_enabled(Bug::NeverNotified) => {}
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
-                    shared.pacing.mark(service, now);
+                    shared.pacing.record_change(service, now);
                 }
                 RegistryEvent::Covered(connection) => {
                     if let Some(watcher) = shared.watchers.get(&connection) {
                         watcher.marks.mark(WatcherTask::Proof, now);
                     }
                 }
-                RegistryEvent::Appeared(service) => self.fuzzy.on_existence(service, true),
-                RegistryEvent::Vanished { service, .. } => self.fuzzy.on_existence(service, false),
+                RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
+                RegistryEvent::Vanished { service, .. } => self.fuzzy.on_existence_change(service, false),
                 RegistryEvent::Changed { .. } | RegistryEvent::Replaced(_) => {}
             }
         }
-        let is_sooner = shared.pacing.wakes_at() != before;
+        let is_sooner = shared.pacing.next_deadline() != before;
         drop(shared);
         if is_sooner {
             self.changed.notify_one();
@@ -137,7 +137,7 @@ impl NamingPush {
 
     async fn run_services(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
         loop {
-            let wakes_at = self.lock().pacing.wakes_at();
+            let wakes_at = self.lock().pacing.next_deadline();
             tokio::select! {
                 () = self.changed.notified() => {}
                 () = sleep_until(wakes_at.unwrap_or_else(clock::now)), if wakes_at.is_some() => {}
@@ -152,8 +152,8 @@ impl NamingPush {
         for (service, since) in due {
             let bytes = bytes_of(&service);
             let subscribers = self.mark_subscribers(&service, since, &mut marked).await;
-            let until = clock::now() + window(subscribers, bytes);
-            self.lock().pacing.sent(service, until);
+            let until = clock::now() + coalescing_window(subscribers, bytes);
+            self.lock().pacing.record_sent(service, until);
         }
     }
 
@@ -164,9 +164,10 @@ impl NamingPush {
         while below > 0 {
             let step: Vec<_> = {
                 let shared = self.lock();
-                let (watches, next) = shared
-                    .listeners
-                    .watches_of_key_below(service, below, WATCHES_PER_LOCK);
+                let (watches, next) =
+                    shared
+                        .listeners
+                        .watches_before_position(service, below, WATCHES_PER_LOCK);
                 below = next;
                 watches.map(|(watcher, ..)| Arc::clone(watcher)).collect()
             };
@@ -180,7 +181,7 @@ impl NamingPush {
     }
 
     /// Registers a client without subscriptions.
-    pub fn open(self: &Arc<Self>, who: NamingClientInfo) -> NamingWatch {
+    pub fn register_client(self: &Arc<Self>, who: NamingClientInfo) -> NamingWatch {
         let watcher = Arc::new(NamingWatcher {
             who,
             marks: DirtyMarks::default(),
@@ -205,7 +206,7 @@ impl NamingPush {
     }
 
     /// Subscribers of a service, and the clusters that each has requested.
-    pub fn subscribers_of(&self, service: &ServiceKey) -> Vec<(Arc<NamingWatcher>, Arc<Filter>)> {
+    pub fn service_subscribers(&self, service: &ServiceKey) -> Vec<(Arc<NamingWatcher>, Arc<Filter>)> {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(service);
         found
@@ -214,7 +215,7 @@ impl NamingPush {
     }
 
     /// Services that a client subscribes to.
-    pub fn subscribed_by(&self, connection: &str) -> Vec<ServiceKey> {
+    pub fn subscribed_services(&self, connection: &str) -> Vec<ServiceKey> {
         let shared = self.lock();
         let watchers = shared.listeners.owners();
         let mut own = watchers.filter(|(_, watcher)| &*watcher.who.id == connection);
@@ -226,12 +227,12 @@ impl NamingPush {
     }
 
     /// Number of changed services whose subscribers are still to be notified.
-    pub fn pending(&self) -> usize {
+    pub fn pending_service_count(&self) -> usize {
         self.lock().pacing.len()
     }
 
     /// Numbers of clients, of services with subscribers, and of subscriptions.
-    pub fn load(&self) -> (usize, usize, usize) {
+    pub fn subscription_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
         (listeners.watchers(), listeners.keys(), listeners.watches())

@@ -49,7 +49,11 @@ impl RecentChanges {
 
     /// The remembered configs that changed after this sequence number and not before `since`. The newest come first; a
     /// config may occur twice.
-    fn after(&self, number: u64, since: Option<Instant>) -> impl Iterator<Item = &ConfigKey> {
+    fn changes_after_sequence(
+        &self,
+        number: u64,
+        since: Option<Instant>,
+    ) -> impl Iterator<Item = &ConfigKey> {
         let count = usize::try_from(self.noted.saturating_sub(number)).unwrap_or(usize::MAX);
         let newest = self.changes.iter().rev().take(count);
         newest
@@ -95,7 +99,7 @@ impl NewClient {
     pub async fn changes(&mut self) -> Vec<ConfigKey> {
         loop {
             let changes = self.take();
-            if !changes.is_empty() && !seeded::has(Bug::NeverNotified) {
+            if !changes.is_empty() && !seeded::is_enabled(Bug::NeverNotified) {
                 return changes;
             }
             if self.last_change.changed().await.is_err() {
@@ -107,7 +111,9 @@ impl NewClient {
 
     fn take(&mut self) -> Vec<ConfigKey> {
         let shared = self.push.lock();
-        let changes = shared.recent.after(self.looked_at, self.since.take());
+        let changes = shared
+            .recent
+            .changes_after_sequence(self.looked_at, self.since.take());
         let mut changes: Vec<_> = changes
             .filter(|key| key.namespace() == self.namespace.as_str())
             .cloned()
@@ -142,7 +148,7 @@ mod tests {
         }]);
     }
 
-    async fn notified(push: &Arc<ConfigPush>, newcomer: &mut NewClient) -> Option<Vec<String>> {
+    async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut NewClient) -> Option<Vec<String>> {
         let changes = tokio::select! {
             changes = tokio::time::timeout(Duration::from_secs(1), newcomer.changes()) => changes.ok()?,
             () = Arc::clone(push).run() => unreachable!("the pusher does not end"),
@@ -163,15 +169,21 @@ mod tests {
         change(&push, "other", "foreign");
         tokio::time::advance(LOOKBACK_WINDOW / 2 + Duration::from_secs(1)).await;
         let mut newcomer = push.register_new_client("dev");
-        assert_eq!(notified(&push, &mut newcomer).await, names(&["lately"]));
-        assert_eq!(notified(&push, &mut newcomer).await, None);
+        assert_eq!(
+            wait_for_notification(&push, &mut newcomer).await,
+            names(&["lately"])
+        );
+        assert_eq!(wait_for_notification(&push, &mut newcomer).await, None);
         for name in ["b", "a", "b"] {
             change(&push, "dev", name);
         }
         change(&push, "other", "foreign");
-        assert_eq!(notified(&push, &mut newcomer).await, names(&["a", "b"]));
+        assert_eq!(
+            wait_for_notification(&push, &mut newcomer).await,
+            names(&["a", "b"])
+        );
         change(&push, "other", "foreign");
-        assert_eq!(notified(&push, &mut newcomer).await, None);
+        assert_eq!(wait_for_notification(&push, &mut newcomer).await, None);
     }
 
     #[tokio::test(start_paused = true)]
@@ -181,14 +193,16 @@ mod tests {
             change(&push, "dev", &format!("{number:05}"));
         }
         let mut newcomer = push.register_new_client("dev");
-        let notified = notified(&push, &mut newcomer).await.expect("changes");
+        let notified = wait_for_notification(&push, &mut newcomer)
+            .await
+            .expect("changes");
         assert_eq!(notified.len(), CHANGES_MAX);
         assert_eq!(notified.first(), Some(&format!("{CHANGES_MAX:05}")), "the newest");
         assert_eq!(push.lock().recent.changes.len(), CHANGES_MAX);
         let now = clock::now();
         push.lock().recent.record(key("dev", "x"), now);
         assert_eq!(
-            push.lock().recent.after(0, Some(now)).count(),
+            push.lock().recent.changes_after_sequence(0, Some(now)).count(),
             CHANGES_MAX,
             "all at one moment"
         );

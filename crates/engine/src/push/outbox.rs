@@ -126,7 +126,7 @@ impl<K> Outbox<K> {
 
 impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// Records that the client must be notified of a subject.
-    pub fn mark(&mut self, subject: K, since: Instant) {
+    pub fn mark_pending(&mut self, subject: K, since: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
                 self.ready.push_back(entry.key().clone());
@@ -170,7 +170,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// Records that the client must be notified of a subject, but not before `until`. A subject that is already pending
     /// is left unchanged.
-    pub fn mark_later(&mut self, subject: K, since: Instant, until: Instant) {
+    pub fn mark_pending_after_delay(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
                 self.resting.insert((until, entry.key().clone()));
@@ -182,14 +182,14 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
             }
             MapEntry::Occupied(entry) => {
                 let subject = entry.key().clone();
-                self.mark(subject, since);
+                self.mark_pending(subject, since);
             }
         }
     }
 
     /// Records that the client has acknowledged a push. Returns false if the subject has changed in the meantime and
     /// must be sent again.
-    pub fn acked(&mut self, subject: &K) -> bool {
+    pub fn on_ack(&mut self, subject: &K) -> bool {
         let Some(found) = self.subjects.get_mut(subject) else {
             return true;
         };
@@ -212,7 +212,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     }
 
     /// Records that the push has failed, or that its outcome is unknown.
-    pub fn failed(&mut self, subject: &K, now: Instant) -> PushFailureAction {
+    pub fn on_failure(&mut self, subject: &K, now: Instant) -> PushFailureAction {
         let Some(found) = self.subjects.get_mut(subject) else {
             return PushFailureAction::Rests;
         };
@@ -232,7 +232,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     }
 
     /// Removes a subject whose push is unacknowledged. The push no longer counts towards the limit.
-    pub fn drop_sent(&mut self, subject: &K) {
+    pub fn cancel_sent_push(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
             && let State::Sent { .. } = found.state
         {
@@ -252,7 +252,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     }
 
     /// Makes the subjects whose retry delay has elapsed ready to send.
-    pub fn wake(&mut self, now: Instant) {
+    pub fn release_due_retries(&mut self, now: Instant) {
         while let Some((until, _)) = self.resting.first()
             && *until <= now
         {
@@ -266,8 +266,8 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// When [`Outbox::wake`] must be called next.
-    pub fn wakes_at(&self) -> Option<Instant> {
+    /// When [`Outbox::release_due_retries`] must be called next.
+    pub fn next_deadline(&self) -> Option<Instant> {
         self.resting.first().map(|(until, _)| *until)
     }
 
@@ -290,38 +290,38 @@ mod tests {
     async fn one_push_per_subject_in_flight_and_last_change_is_sent() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_secs(1);
-        outbox.mark(1, now);
-        outbox.mark(1, later);
-        outbox.mark(2, now);
+        outbox.mark_pending(1, now);
+        outbox.mark_pending(1, later);
+        outbox.mark_pending(2, now);
         assert_eq!(drain(&mut outbox), [1, 2]);
-        outbox.mark(1, later);
-        outbox.mark(1, later + Duration::from_secs(1));
+        outbox.mark_pending(1, later);
+        outbox.mark_pending(1, later + Duration::from_secs(1));
         assert_eq!(outbox.take(), None, "one is on its way");
-        outbox.acked(&1);
+        outbox.on_ack(&1);
         assert_eq!(outbox.take(), Some((1, later)));
-        outbox.acked(&1);
-        outbox.acked(&1);
-        outbox.acked(&2);
+        outbox.on_ack(&1);
+        outbox.on_ack(&1);
+        outbox.on_ack(&2);
         assert!(outbox.is_empty() && outbox.outstanding == 0);
     }
 
     #[tokio::test(start_paused = true)]
     async fn retries_back_off_and_stop() {
         let (mut outbox, mut now) = (Outbox::default(), clock::now());
-        outbox.mark(1, now);
+        outbox.mark_pending(1, now);
         for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.failed(&1, now), PushFailureAction::Rests);
+            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::Rests);
             let rest = Duration::from_secs(2 * u64::from(failure));
-            assert_eq!(outbox.wakes_at(), Some(now + rest));
-            outbox.mark(1, now);
-            outbox.wake(now + rest - Duration::from_millis(1));
+            assert_eq!(outbox.next_deadline(), Some(now + rest));
+            outbox.mark_pending(1, now);
+            outbox.release_due_retries(now + rest - Duration::from_millis(1));
             assert_eq!(outbox.take(), None);
             now += rest;
-            outbox.wake(now);
+            outbox.release_due_retries(now);
         }
         assert_eq!(drain(&mut outbox), [1]);
-        assert_eq!(outbox.failed(&1, now), PushFailureAction::GiveUp);
+        assert_eq!(outbox.on_failure(&1, now), PushFailureAction::GiveUp);
         assert_eq!(
             outbox.take_retries(),
             u64::from(PushRetryPolicy::LINEAR_BACKOFF.max)
@@ -332,13 +332,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn fixed_interval_retries_never_stop() {
         let (mut outbox, mut now) = (Outbox::new(PushRetryPolicy::FIXED_INTERVAL), clock::now());
-        outbox.mark(1, now);
+        outbox.mark_pending(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.failed(&1, now), PushFailureAction::Rests);
+            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::Rests);
             now += Duration::from_secs(1);
-            assert_eq!(outbox.wakes_at(), Some(now));
-            outbox.wake(now);
+            assert_eq!(outbox.next_deadline(), Some(now));
+            outbox.release_due_retries(now);
         }
     }
 
@@ -346,16 +346,16 @@ mod tests {
     async fn deferred_push_waits_and_blocks_no_other() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_millis(20);
-        outbox.mark_later(1, now, later);
-        outbox.mark_later(1, now, later + Duration::from_secs(1));
-        outbox.mark(1, now);
-        outbox.mark(2, now);
+        outbox.mark_pending_after_delay(1, now, later);
+        outbox.mark_pending_after_delay(1, now, later + Duration::from_secs(1));
+        outbox.mark_pending(1, now);
+        outbox.mark_pending(2, now);
         assert_eq!(drain(&mut outbox), [2]);
-        assert_eq!(outbox.wakes_at(), Some(later));
-        outbox.wake(later);
+        assert_eq!(outbox.next_deadline(), Some(later));
+        outbox.release_due_retries(later);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_later(1, later, later + Duration::from_secs(1));
-        outbox.acked(&1);
+        outbox.mark_pending_after_delay(1, later, later + Duration::from_secs(1));
+        outbox.on_ack(&1);
         assert_eq!(
             drain(&mut outbox),
             [1],
@@ -366,44 +366,44 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn ack_resets_failure_count() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        outbox.mark(1, now);
+        outbox.mark_pending(1, now);
         for _ in 0..3 {
             assert_eq!(drain(&mut outbox), [1]);
-            outbox.failed(&1, now);
-            outbox.wake(now + Duration::from_secs(60));
+            outbox.on_failure(&1, now);
+            outbox.release_due_retries(now + Duration::from_secs(60));
         }
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark(1, now);
-        outbox.acked(&1);
+        outbox.mark_pending(1, now);
+        outbox.on_ack(&1);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.failed(&1, now);
-        assert_eq!(outbox.wakes_at(), Some(now + Duration::from_secs(2)));
+        outbox.on_failure(&1, now);
+        assert_eq!(outbox.next_deadline(), Some(now + Duration::from_secs(2)));
     }
 
     #[tokio::test(start_paused = true)]
     async fn outstanding_pushes_are_bounded_and_none_is_lost() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let all = OUTSTANDING_MAX as u32 + 10;
-        (0..all).for_each(|subject| outbox.mark(subject, now));
+        (0..all).for_each(|subject| outbox.mark_pending(subject, now));
         assert_eq!(drain(&mut outbox).len(), OUTSTANDING_MAX);
-        outbox.acked(&5);
-        outbox.failed(&6, now);
+        outbox.on_ack(&5);
+        outbox.on_failure(&6, now);
         assert_eq!(drain(&mut outbox), [all - 10, all - 9]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn dropped_subject_is_not_retried_and_can_be_marked_again() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        outbox.mark(1, now);
+        outbox.mark_pending(1, now);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark(1, now);
-        outbox.drop_sent(&1);
-        outbox.drop_sent(&1);
+        outbox.mark_pending(1, now);
+        outbox.cancel_sent_push(&1);
+        outbox.cancel_sent_push(&1);
         assert_eq!(
             (drain(&mut outbox), outbox.is_empty(), outbox.outstanding),
             (vec![], true, 0)
         );
-        outbox.mark(1, now);
+        outbox.mark_pending(1, now);
         assert_eq!(drain(&mut outbox), [1]);
     }
 }

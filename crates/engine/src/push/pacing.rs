@@ -28,16 +28,18 @@ const LARGE_PUSH_BYTES: u64 = 64 << 20;
 /// Minimum length of a window. It reduces the load on SDKs, which compare all instances after each push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
 /// Cost of notifying one subscriber, excluding the per-byte cost (`docs/reference/benchmarks.md`).
-const NOTIFY_NS: u64 = 20_000;
+const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
-const BYTE_NS: u64 = 2;
+const COST_PER_BYTE_NS: u64 = 2;
 /// Notifying the subscribers of one service may use at most 1/10 of a CPU; this is the divisor.
 const CPU_BUDGET_DIVISOR: u64 = 10;
 
 /// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
-pub fn window(subscribers: usize, bytes: usize) -> Duration {
+pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
     let (subscribers, bytes) = (subscribers as u64, bytes as u64);
-    let each_ns = bytes.saturating_mul(BYTE_NS).saturating_add(NOTIFY_NS);
+    let each_ns = bytes
+        .saturating_mul(COST_PER_BYTE_NS)
+        .saturating_add(COST_PER_SUBSCRIBER_NS);
     let cost_ns = each_ns
         .saturating_mul(subscribers)
         .saturating_mul(CPU_BUDGET_DIVISOR);
@@ -73,7 +75,7 @@ impl<K> Default for Pacing<K> {
 
 impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
     /// Records a change.
-    pub fn mark(&mut self, subject: K, now: Instant) {
+    pub fn record_change(&mut self, subject: K, now: Instant) {
         match self.subjects.entry(subject) {
             Entry::Vacant(entry) => {
                 self.timers.insert((now, entry.key().clone()));
@@ -86,7 +88,7 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
     }
 
     /// Takes the subjects to send now, with the time of the oldest change of each. The caller must then call
-    /// [`Pacing::sent`] for each.
+    /// [`Pacing::record_sent`] for each.
     pub fn take(&mut self, now: Instant) -> Vec<(K, Instant)> {
         let mut due = Vec::new();
         while let Some((at, _)) = self.timers.first()
@@ -106,14 +108,14 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
     }
 
     /// Records that the subject was sent; later changes wait until the given time.
-    pub fn sent(&mut self, subject: K, until: Instant) {
+    pub fn record_sent(&mut self, subject: K, until: Instant) {
         if self.subjects.contains_key(&subject) {
             self.timers.insert((until, subject));
         }
     }
 
     /// When [`Pacing::take`] must be called next.
-    pub fn wakes_at(&self) -> Option<Instant> {
+    pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.first().map(|(at, _)| *at)
     }
 
@@ -138,52 +140,52 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn first_change_is_sent_immediately_and_last_at_window_end() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
-        pacing.mark("s", now);
+        pacing.record_change("s", now);
         assert_eq!(pacing.take(now), [("s", now)]);
-        pacing.sent("s", now + 100 * MS);
+        pacing.record_sent("s", now + 100 * MS);
         for ms in 1..100 {
-            pacing.mark("s", now + ms * MS);
+            pacing.record_change("s", now + ms * MS);
             assert_eq!(pacing.take(now + ms * MS), []);
         }
-        assert_eq!(pacing.wakes_at(), Some(now + 100 * MS));
+        assert_eq!(pacing.next_deadline(), Some(now + 100 * MS));
         assert_eq!(pacing.take(now + 100 * MS), [("s", now + MS)]);
-        pacing.sent("s", now + 200 * MS);
+        pacing.record_sent("s", now + 200 * MS);
         assert_eq!(pacing.take(now + 200 * MS), []);
-        assert!(pacing.is_empty() && pacing.wakes_at().is_none());
+        assert!(pacing.is_empty() && pacing.next_deadline().is_none());
     }
 
     #[tokio::test(start_paused = true)]
     async fn change_during_push_is_sent_afterwards() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
-        pacing.mark("s", now);
+        pacing.record_change("s", now);
         assert_eq!(pacing.take(now), [("s", now)]);
-        pacing.mark("s", now + MS);
+        pacing.record_change("s", now + MS);
         assert_eq!(pacing.take(now + 5 * MS), []);
-        pacing.sent("s", now + 20 * MS);
+        pacing.record_sent("s", now + 20 * MS);
         assert_eq!(pacing.take(now + 20 * MS), [("s", now + MS)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn services_do_not_wait_for_each_other() {
         let (mut pacing, now) = (Pacing::default(), clock::now());
-        pacing.mark("loud", now);
+        pacing.record_change("loud", now);
         pacing.take(now);
-        pacing.sent("loud", now + 500 * MS);
-        pacing.mark("loud", now + MS);
-        pacing.mark("quiet", now + 2 * MS);
+        pacing.record_sent("loud", now + 500 * MS);
+        pacing.record_change("loud", now + MS);
+        pacing.record_change("quiet", now + 2 * MS);
         assert_eq!(pacing.take(now + 2 * MS), [("quiet", now + 2 * MS)]);
     }
 
     #[test]
     fn window_grows_with_push_cost_up_to_maximum() {
-        assert_eq!(window(0, 0), WINDOW_MIN);
-        assert_eq!(window(1, 300), WINDOW_MIN);
-        assert_eq!(window(100, 10_000), Duration::from_millis(40));
-        assert_eq!(window(1_000, 60_000), WINDOW_MAX);
-        assert_eq!(window(1_000, 300_000), LARGE_PUSH_WINDOW_MAX);
-        assert_eq!(window(usize::MAX, usize::MAX), LARGE_PUSH_WINDOW_MAX);
+        assert_eq!(coalescing_window(0, 0), WINDOW_MIN);
+        assert_eq!(coalescing_window(1, 300), WINDOW_MIN);
+        assert_eq!(coalescing_window(100, 10_000), Duration::from_millis(40));
+        assert_eq!(coalescing_window(1_000, 60_000), WINDOW_MAX);
+        assert_eq!(coalescing_window(1_000, 300_000), LARGE_PUSH_WINDOW_MAX);
+        assert_eq!(coalescing_window(usize::MAX, usize::MAX), LARGE_PUSH_WINDOW_MAX);
         // A thousand registrations within a second for a hundred subscribers cause only a few pushes to each.
-        let pushes = Duration::from_secs(1).as_millis() / window(100, 150_000).as_millis();
+        let pushes = Duration::from_secs(1).as_millis() / coalescing_window(100, 150_000).as_millis();
         assert!(pushes <= 4, "{pushes}");
     }
 }

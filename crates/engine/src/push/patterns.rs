@@ -7,7 +7,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 
-use domain::model::{Named, NamespaceId};
+use domain::model::{GroupedKey, NamespaceId};
 
 /// Maximum number of matches per pattern (docs/reference/limits.md, "Names and sizes"). Clients are not notified of
 /// additional ones.
@@ -21,7 +21,7 @@ const PATTERN_BYTES_MAX: usize = 1_024;
 
 /// Maximum number of names created or deleted during a search. Above it the search has to be repeated. Far fewer are
 /// expected in the milliseconds that a search takes.
-const TOUCHED_MAX: usize = 10_000;
+const CHANGES_DURING_SEARCH_MAX: usize = 10_000;
 
 /// Separates the parts of a pattern.
 const SEPARATOR: &str = ">>";
@@ -94,10 +94,10 @@ impl FuzzyPattern {
     }
 
     /// True if the name matches.
-    pub fn matches(&self, key: &impl Named) -> bool {
+    pub fn matches(&self, key: &impl GroupedKey) -> bool {
         self.namespace.as_str() == key.namespace()
             && self.group.matches(key.group())
-            && self.item.matches(key.item())
+            && self.item.matches(key.name_within_group())
     }
 
     /// Key of the pattern in the index.
@@ -167,7 +167,7 @@ impl<K, T> Default for FuzzyIndex<K, T> {
     }
 }
 
-impl<K: Named, T: Clone> FuzzyIndex<K, T> {
+impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
     /// Adds a pattern for a watcher. True if the caller must search for matches: call [`FuzzyIndex::begin_search`],
     /// search, and pass the result to [`FuzzyIndex::finish_search`].
     ///
@@ -198,7 +198,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
             }
         };
         watched.watchers.insert(id, watcher);
-        Ok(!watched.is_found())
+        Ok(!watched.has_search_result())
     }
 
     /// Removes a pattern of a watcher.
@@ -238,14 +238,14 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
 
     /// Stores the result of a search that began after [`FuzzyIndex::begin_search`]. A stale result is ignored; a caller
     /// that needs the matches must search again.
-    pub fn finish_search(&mut self, text: &str, began: SearchId, keys: Vec<K>) {
+    pub fn finish_search(&mut self, text: &str, started: SearchId, keys: Vec<K>) {
         let Some(watched) = self.patterns.get_mut(text) else {
             return;
         };
         let MatchState::Sought { search, touched } = &mut watched.knowledge else {
             return;
         };
-        if *search != began {
+        if *search != started {
             return;
         }
         // With more results than the limit, the search was not complete.
@@ -279,7 +279,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
             let place = (key.namespace_id(), group);
             for text in self.by_place.get(&place).into_iter().flatten() {
                 if let Some(watched) = self.patterns.get_mut(text) {
-                    watched.touch(key, exists, &mut watchers);
+                    watched.apply_existence_change(key, exists, &mut watchers);
                 }
             }
         }
@@ -287,8 +287,11 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
     }
 
     /// The matches, and whether there are more; `None` if they are not known.
-    pub fn matched(&self, text: &str) -> Option<(&BTreeSet<K>, bool)> {
-        let watched = self.patterns.get(text).filter(|watched| watched.is_found())?;
+    pub fn matching_names(&self, text: &str) -> Option<(&BTreeSet<K>, bool)> {
+        let watched = self
+            .patterns
+            .get(text)
+            .filter(|watched| watched.has_search_result())?;
         Some((&watched.matched, watched.is_over))
     }
 
@@ -304,12 +307,12 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
     }
 }
 
-impl<K: Named, T: Clone> WatchedPattern<K, T> {
-    fn is_found(&self) -> bool {
+impl<K: GroupedKey, T: Clone> WatchedPattern<K, T> {
+    fn has_search_result(&self) -> bool {
         matches!(self.knowledge, MatchState::Found)
     }
 
-    fn touch(&mut self, key: &K, exists: bool, watchers: &mut Vec<T>) {
+    fn apply_existence_change(&mut self, key: &K, exists: bool, watchers: &mut Vec<T>) {
         if !self.pattern.matches(key) {
             return;
         }
@@ -319,7 +322,7 @@ impl<K: Named, T: Clone> WatchedPattern<K, T> {
             MatchState::None => {}
             MatchState::Sought { touched, .. } => {
                 touched.insert(key.clone(), exists);
-                if touched.len() > TOUCHED_MAX {
+                if touched.len() > CHANGES_DURING_SEARCH_MAX {
                     self.knowledge = MatchState::None;
                 }
             }
@@ -353,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_match_as_those_of_the_java_server() {
+    fn pattern_matching_is_compatible_with_java_server() {
         let app = key("", "g1", "app.yaml");
         for (text, expected) in [
             ("public>>*>>*", true),
@@ -390,12 +393,12 @@ mod tests {
     }
 
     fn search(index: &mut FuzzyIndex<ConfigKey, u64>, text: &str, found: Vec<ConfigKey>) {
-        let began = index.begin_search(text).expect("nobody has looked");
-        index.finish_search(text, began, found);
+        let started = index.begin_search(text).expect("nobody has looked");
+        index.finish_search(text, started, found);
     }
 
     fn names<'a>(index: &'a FuzzyIndex<ConfigKey, u64>, text: &str) -> Vec<&'a str> {
-        let (matched, _) = index.matched(text).expect("found");
+        let (matched, _) = index.matching_names(text).expect("found");
         matched.iter().map(ConfigKey::data_id).collect()
     }
 
@@ -416,10 +419,10 @@ mod tests {
         assert_eq!(notified(&mut index, key("", "g", "b1"), true), [1, 3]);
         assert_eq!(notified(&mut index, key("", "h", "a1"), true), [2]);
         assert_eq!(notified(&mut index, key("dev", "g", "a1"), true), [0; 0]);
-        let (matched, is_over) = index.matched("public>>g>>*").expect("found");
+        let (matched, is_over) = index.matching_names("public>>g>>*").expect("found");
         assert_eq!((matched.len(), is_over), (2, false));
         assert_eq!(notified(&mut index, key("", "g", "a1"), false), [1, 2, 3]);
-        assert_eq!(index.matched("public>>*>>a*").expect("found").0.len(), 1);
+        assert_eq!(index.matching_names("public>>*>>a*").expect("found").0.len(), 1);
         for watcher in [1, 3] {
             index.unwatch("public>>g>>*", watcher);
         }
@@ -432,10 +435,10 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
-        let began = index.begin_search(text).expect("nobody has looked");
+        let started = index.begin_search(text).expect("nobody has looked");
         index.record_change(&key("", "g", "new"), true);
         index.record_change(&key("", "g", "old"), false);
-        index.finish_search(text, began, vec![key("", "g", "old"), key("", "g", "same")]);
+        index.finish_search(text, started, vec![key("", "g", "old"), key("", "g", "same")]);
         assert_eq!(names(&index, text), ["new", "same"]);
     }
 
@@ -460,10 +463,10 @@ mod tests {
         let before = index.begin_search(text).expect("a search");
         index.clear_matches();
         index.finish_search(text, before, vec![key("", "g", "gone")]);
-        assert_eq!(index.matched(text), None);
+        assert_eq!(index.matching_names(text), None);
         let after = index.begin_search(text).expect("a search");
         index.finish_search(text, before, vec![key("", "g", "gone")]);
-        assert_eq!(index.matched(text), None);
+        assert_eq!(index.matching_names(text), None);
         index.finish_search(text, after, vec![key("", "g", "here")]);
         assert_eq!(names(&index, text), ["here"]);
         // The same for a pattern that was removed in the meantime and then added again.
@@ -471,7 +474,7 @@ mod tests {
         assert!(watch(&mut index, text, 2));
         assert!(index.begin_search(text).is_some());
         index.finish_search(text, after, vec![key("", "g", "gone")]);
-        assert_eq!(index.matched(text), None);
+        assert_eq!(index.matching_names(text), None);
     }
 
     #[test]
@@ -490,13 +493,13 @@ mod tests {
         );
         assert_eq!(kept(&index), 0);
         let slow = index.begin_search(text).expect("a search");
-        for number in 0..=TOUCHED_MAX {
+        for number in 0..=CHANGES_DURING_SEARCH_MAX {
             index.record_change(&key("", "g", &number.to_string()), true);
-            assert!(kept(&index) <= TOUCHED_MAX);
+            assert!(kept(&index) <= CHANGES_DURING_SEARCH_MAX);
         }
         index.finish_search(text, slow, vec![]);
         assert_eq!(
-            index.matched(text),
+            index.matching_names(text),
             None,
             "too much has come since: he looks again"
         );
@@ -507,15 +510,15 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
-        let began = index.begin_search(text).expect("a search");
+        let started = index.begin_search(text).expect("a search");
         let all: Vec<_> = (0..=MATCHES_MAX)
             .map(|n| key("", "g", &format!("d{n:03}")))
             .collect();
         index.record_change(&key("", "g", "d001"), false);
         index.record_change(&key("", "g", "d002"), false);
-        index.finish_search(text, began, all);
+        index.finish_search(text, started, all);
         assert_eq!(
-            index.matched(text).map(|(keys, over)| (keys.len(), over)),
+            index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
             Some((MATCHES_MAX - 1, true))
         );
     }
@@ -530,16 +533,20 @@ mod tests {
             .collect();
         search(&mut index, text, all);
         assert_eq!(
-            index.matched(text).map(|(keys, over)| (keys.len(), over)),
+            index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, false))
         );
         assert_eq!(index.record_change(&key("", "g", "more"), true), [0; 0]);
         assert_eq!(
-            index.matched(text).map(|(keys, over)| (keys.len(), over)),
+            index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, true))
         );
         assert_eq!(index.record_change(&key("", "g", "d001"), false), [1]);
-        assert_eq!(index.matched(text), None, "one of the others may have its place");
+        assert_eq!(
+            index.matching_names(text),
+            None,
+            "one of the others may have its place"
+        );
         assert!(watch(&mut index, text, 1), "somebody has to look");
     }
 }

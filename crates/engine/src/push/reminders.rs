@@ -51,7 +51,7 @@ impl<K> Default for Reminders<K> {
 
 impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
     /// Records that the client has acknowledged a notification or reminder.
-    pub fn acknowledged(&mut self, subject: &K, now: Instant) {
+    pub fn on_ack(&mut self, subject: &K, now: Instant) {
         if self.subjects.len() >= SUBJECTS_MAX && !self.subjects.contains_key(subject) {
             return;
         }
@@ -86,9 +86,9 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
     }
 
     /// Takes the next subject of which the client may have to be reminded. The caller must then call
-    /// [`Reminders::acknowledged`] or [`Reminders::cancel`].
+    /// [`Reminders::on_ack`] or [`Reminders::cancel`].
     pub fn take(&mut self, now: Instant) -> Option<K> {
-        if self.wakes_at()? > now {
+        if self.next_deadline()? > now {
             return None;
         }
         let (_, subject) = self.timers.pop_first()?;
@@ -105,7 +105,7 @@ impl<K: Clone + Eq + Hash + Ord> Reminders<K> {
     }
 
     /// When [`Reminders::take`] must be called next.
-    pub fn wakes_at(&self) -> Option<Instant> {
+    pub fn next_deadline(&self) -> Option<Instant> {
         let (first, _) = self.timers.first()?;
         Some(self.rests_until.map_or(*first, |until| until.max(*first)))
     }
@@ -119,18 +119,18 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn reminders_back_off_and_stop() {
         let (mut reminders, mut now) = (Reminders::default(), clock::now());
-        reminders.acknowledged(&1, now);
+        reminders.on_ack(&1, now);
         for times in 0..REMINDERS_MAX {
             let due = now + FIRST_REMINDER_DELAY * 2_u32.pow(times);
-            assert_eq!(reminders.wakes_at(), Some(due));
+            assert_eq!(reminders.next_deadline(), Some(due));
             assert_eq!(reminders.take(due - Duration::from_millis(1)), None);
             assert_eq!(reminders.take(due), Some(1));
-            assert_eq!(reminders.wakes_at(), None, "it is on its way");
+            assert_eq!(reminders.next_deadline(), None, "it is on its way");
             reminders.throttle(due);
             now = due + Duration::from_millis(3);
-            reminders.acknowledged(&1, now);
+            reminders.on_ack(&1, now);
         }
-        assert_eq!(reminders.wakes_at(), None);
+        assert_eq!(reminders.next_deadline(), None);
         assert!(reminders.subjects.is_empty() && reminders.timers.is_empty());
     }
 
@@ -138,12 +138,12 @@ mod tests {
     async fn new_change_resets_reminder_count() {
         let (mut reminders, now) = (Reminders::default(), clock::now());
         for _ in 0..10 {
-            reminders.acknowledged(&1, now);
+            reminders.on_ack(&1, now);
             assert_eq!(reminders.take(now + FIRST_REMINDER_DELAY), Some(1));
             reminders.cancel(&1);
         }
-        reminders.acknowledged(&1, now);
-        reminders.acknowledged(&1, now + FIRST_REMINDER_DELAY);
+        reminders.on_ack(&1, now);
+        reminders.on_ack(&1, now + FIRST_REMINDER_DELAY);
         assert_eq!(
             reminders.take(now + FIRST_REMINDER_DELAY),
             None,
@@ -156,7 +156,7 @@ mod tests {
     async fn reminders_are_sent_one_at_a_time() {
         let (mut reminders, now) = (Reminders::default(), clock::now());
         for subject in 0..3 {
-            reminders.acknowledged(&subject, now);
+            reminders.on_ack(&subject, now);
         }
         let mut at = now + FIRST_REMINDER_DELAY;
         for subject in 0..3 {
@@ -171,7 +171,7 @@ mod tests {
     async fn pending_reminders_are_bounded() {
         let (mut reminders, now) = (Reminders::default(), clock::now());
         for subject in 0..SUBJECTS_MAX + 10 {
-            reminders.acknowledged(&subject, now);
+            reminders.on_ack(&subject, now);
         }
         assert_eq!(reminders.subjects.len(), SUBJECTS_MAX);
         for subject in 0..SUBJECTS_MAX + 10 {

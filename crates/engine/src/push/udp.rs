@@ -24,7 +24,7 @@ use domain::seeded::{self, Bug};
 /// on polling.
 const SUBSCRIBERS_MAX: usize = 50_000;
 /// Maximum number of subscriptions per address. A client has one for each service that it uses.
-const PER_ADDRESS_MAX: usize = 2_000;
+const SUBSCRIPTIONS_PER_ADDRESS_MAX: usize = 2_000;
 /// Each list query renews the subscription for this long. Clients poll every ten seconds, some slightly later.
 const SUBSCRIPTION_TTL: Duration = Duration::from_secs(15);
 /// Minimum interval between two datagrams for a service to a client; changes in between are coalesced.
@@ -70,7 +70,7 @@ pub struct UdpPush {
 impl UdpPush {
     /// Records changed services. Called under the lock of the registry; takes a short lock.
     pub fn on_events(&self, events: &[RegistryEvent]) {
-        if self.count.load(Ordering::Acquire) == 0 || seeded::has(Bug::NeverNotified) {
+        if self.count.load(Ordering::Acquire) == 0 || seeded::is_enabled(Bug::NeverNotified) {
             return;
         }
         let mut noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
@@ -102,7 +102,7 @@ impl UdpPush {
     }
 
     /// Subscribers of a service.
-    pub fn subscribers_of(&self, now: Instant, service: &ServiceKey) -> Vec<(UdpTarget, UdpClientInfo)> {
+    pub fn service_subscribers(&self, now: Instant, service: &ServiceKey) -> Vec<(UdpTarget, UdpClientInfo)> {
         let subscribers = self.lock();
         let all = subscribers.services.get(service).into_iter().flatten();
         let living = all.filter(|(_, one)| one.expires > now);
@@ -128,12 +128,12 @@ impl UdpPush {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn changed(&self) {
+    pub async fn wait_for_change(&self) {
         self.changed.notified().await;
     }
 
     /// When [`UdpPush::take`] must be called next.
-    pub fn wakes_at(&self) -> Option<Instant> {
+    pub fn next_deadline(&self) -> Option<Instant> {
         self.lock().due.first().map(|(at, _)| *at)
     }
 
@@ -143,19 +143,19 @@ impl UdpPush {
         let noted = std::mem::take(&mut *self.noted.lock().unwrap_or_else(PoisonError::into_inner));
         let mut subscribers = self.lock();
         for service in noted {
-            subscribers.mark(now, &service);
+            subscribers.mark_service_changed(now, &service);
         }
         subscribers.take(now, limit)
     }
 
     /// Records that a datagram with this reference was sent.
-    pub fn sent(&self, now: Instant, (service, target): &UdpNotification, reference: u64) {
-        self.lock().sent(now, service, target, reference);
+    pub fn record_sent(&self, now: Instant, (service, target): &UdpNotification, reference: u64) {
+        self.lock().record_sent(now, service, target, reference);
     }
 
     /// Records an acknowledgement. Returns the round-trip time, or `None` if no acknowledgement was expected.
-    pub fn acknowledged(&self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
-        self.lock().acknowledged(now, from, reference)
+    pub fn on_ack(&self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
+        self.lock().on_ack(now, from, reference)
     }
 
     /// Removes expired subscriptions. Scans all of them.
@@ -217,7 +217,7 @@ impl Subscribers {
         }
         let ip = target.address.ip();
         let of_address = self.by_address.get(&ip).copied().unwrap_or_default();
-        if self.count >= SUBSCRIBERS_MAX || of_address >= PER_ADDRESS_MAX {
+        if self.count >= SUBSCRIBERS_MAX || of_address >= SUBSCRIPTIONS_PER_ADDRESS_MAX {
             return false;
         }
         let fresh = Subscriber {
@@ -237,7 +237,7 @@ impl Subscribers {
         true
     }
 
-    fn mark(&mut self, now: Instant, service: &ServiceKey) {
+    fn mark_service_changed(&mut self, now: Instant, service: &ServiceKey) {
         let Some(targets) = self.services.get_mut(service) else {
             return;
         };
@@ -280,7 +280,7 @@ impl Subscribers {
         (taken, given_up)
     }
 
-    fn sent(&mut self, now: Instant, service: &ServiceKey, target: &UdpTarget, reference: u64) {
+    fn record_sent(&mut self, now: Instant, service: &ServiceKey, target: &UdpTarget, reference: u64) {
         let targets = self.services.get_mut(service);
         let Some(one) = targets.and_then(|targets| targets.get_mut(target)) else {
             return;
@@ -303,7 +303,7 @@ impl Subscribers {
         schedule(&mut self.due, service, target, one, Some(now + ACK_TIMEOUT));
     }
 
-    fn acknowledged(&mut self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
+    fn on_ack(&mut self, now: Instant, from: SocketAddr, reference: u64) -> Option<Duration> {
         let (service, target) = self.under_way.remove(&(from, reference))?;
         let one = self.services.get_mut(&service)?.get_mut(&target)?;
         let under_way = one.under_way.take()?;
@@ -410,21 +410,18 @@ mod tests {
         change(&push, "s");
         let (due, _) = push.take(start, 10);
         assert_eq!(due, [(service("s"), target(1))]);
-        push.sent(start, &due[0], 7);
+        push.record_sent(start, &due[0], 7);
         let soon = start + Duration::from_millis(10);
-        assert!(
-            push.acknowledged(soon, target(2).address, 7).is_none(),
-            "another's"
-        );
-        assert!(push.acknowledged(soon, target(1).address, 8).is_none());
-        let took = push.acknowledged(soon, target(1).address, 7);
+        assert!(push.on_ack(soon, target(2).address, 7).is_none(), "another's");
+        assert!(push.on_ack(soon, target(1).address, 8).is_none());
+        let took = push.on_ack(soon, target(1).address, 7);
         assert_eq!(took, Some(Duration::from_millis(10)));
-        assert_eq!(push.wakes_at(), None);
+        assert_eq!(push.next_deadline(), None);
         for _ in 0..3 {
             change(&push, "s");
             assert_eq!(push.take(soon, 10).0, []);
         }
-        assert_eq!(push.wakes_at(), Some(start + MIN_PUSH_INTERVAL));
+        assert_eq!(push.next_deadline(), Some(start + MIN_PUSH_INTERVAL));
         assert_eq!(push.take(start + MIN_PUSH_INTERVAL, 10).0.len(), 1);
     }
 
@@ -435,20 +432,17 @@ mod tests {
         subscribe(&push, start, "s", 1);
         change(&push, "s");
         let (due, _) = push.take(start, 10);
-        push.sent(start, &due[0], 1);
+        push.record_sent(start, &due[0], 1);
         let second = start + ACK_TIMEOUT;
         assert_eq!(push.take(second - Duration::from_millis(1), 10), (vec![], 0));
         let (again, _) = push.take(second, 10);
         assert_eq!(again, due);
-        push.sent(second, &again[0], 2);
-        assert!(
-            push.acknowledged(second, target(1).address, 1).is_none(),
-            "too late"
-        );
+        push.record_sent(second, &again[0], 2);
+        assert!(push.on_ack(second, target(1).address, 1).is_none(), "too late");
         subscribe(&push, second, "s", 1);
         let (none, given_up) = push.take(second + ACK_TIMEOUT, 10);
         assert_eq!((none, given_up), (vec![], 1));
-        assert_eq!(push.wakes_at(), None);
+        assert_eq!(push.next_deadline(), None);
         change(&push, "s");
         assert_eq!(
             push.take(second + ACK_TIMEOUT, 10).0.len(),
@@ -467,7 +461,7 @@ mod tests {
         subscribe(&push, later, "s", 2);
         assert_eq!(push.count(), 2, "a renewal is not another one");
         let end = start + SUBSCRIPTION_TTL;
-        let living = push.subscribers_of(end, &service("s"));
+        let living = push.service_subscribers(end, &service("s"));
         assert_eq!(living, [(target(2), UdpClientInfo::default())]);
         change(&push, "s");
         assert_eq!(push.take(end, 10).0, [(service("s"), target(2))]);
@@ -482,7 +476,7 @@ mod tests {
     async fn subscriptions_per_address_are_limited() {
         let push = UdpPush::default();
         let now = clock::now();
-        for port in 0..PER_ADDRESS_MAX as u16 {
+        for port in 0..SUBSCRIPTIONS_PER_ADDRESS_MAX as u16 {
             subscribe(&push, now, "s", port);
         }
         let one_more = push.subscribe(now, &service("s"), target(60_000), UdpClientInfo::default());

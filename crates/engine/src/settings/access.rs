@@ -14,7 +14,7 @@ const TOKEN_TTL_S: u64 = 18_000;
 const WELL_KNOWN_IDENTITY: (&str, &str) = ("serverIdentity", "security");
 
 /// Name of the setting with the first administrator's password.
-const PASSWORD: &str = "RNACOS_INIT_ADMIN_PASSWORD";
+const ADMIN_PASSWORD_SETTING: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 
 /// Authentication and authorization settings.
 #[derive(Clone, Debug)]
@@ -119,15 +119,19 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
             .map(Arc::new)
             .map_err(|error| error.to_string())
     };
-    let seconds = |text: &str| value::in_range(text, 60, 31_536_000);
+    let seconds = |text: &str| value::parse_integer_in_range(text, 60, 31_536_000);
     let strong_passwords = sources
         .take_optional("RNACOS_PASSWORD_POLICY", policy)
         .unwrap_or(true);
     let access = sources.take("RNACOS_ENABLE_CONSOLE_AUTH", value::boolean, || true);
     let token_ttl = sources.take("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
     let console_ttl = sources.take("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);
-    let failures = sources.take("RNACOS_LOGIN_FAILURES_PER_MINUTE", value::positive, || 5);
-    let audit_days = sources.take("RNACOS_AUDIT_DAYS", value::positive, || {
+    let failures = sources.take(
+        "RNACOS_LOGIN_FAILURES_PER_MINUTE",
+        value::parse_positive_integer,
+        || 5,
+    );
+    let audit_days = sources.take("RNACOS_AUDIT_DAYS", value::parse_positive_integer, || {
         super::AUDIT_DAYS_DEFAULT.into()
     });
     Access {
@@ -155,25 +159,30 @@ fn auth_requirement(always: bool) -> Guarded {
 }
 
 fn first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
-    let user = sources.take_optional("RNACOS_INIT_ADMIN_USERNAME", value::text);
-    if user.is_some() && !sources.has(PASSWORD) {
-        sources.report_error(PASSWORD, "the first administrator requires a password");
+    let user = sources.take_optional("RNACOS_INIT_ADMIN_USERNAME", value::parse_string);
+    if user.is_some() && !sources.is_set(ADMIN_PASSWORD_SETTING) {
+        sources.report_error(
+            ADMIN_PASSWORD_SETTING,
+            "the first administrator requires a password",
+        );
     }
     // A node that has already run with such a password still starts, and ignores the password.
     let is_new = !sources.existing_data().has_data;
-    let password = sources.take_secret(PASSWORD, |text| match PasswordHash::check_size(text) {
-        Err(error) if is_new => Err(error.to_string()),
-        _ => Ok(Secret::new(text.to_owned())),
+    let password = sources.take_secret(ADMIN_PASSWORD_SETTING, |text| {
+        match PasswordHash::check_size(text) {
+            Err(error) if is_new => Err(error.to_string()),
+            _ => Ok(Secret::new(text.to_owned())),
+        }
     })?;
     if let Err(error) = PasswordHash::check_size(password.expose()) {
-        sources.warn(format!("{PASSWORD} has no effect: {error}"));
+        sources.warn(format!("{ADMIN_PASSWORD_SETTING} has no effect: {error}"));
         return None;
     }
     Some((user.unwrap_or_else(|| "nacos".to_owned()), password))
 }
 
 fn server_identity(sources: &mut Sources, strong_passwords: bool) -> Option<(String, Secret)> {
-    let header = sources.take_optional("RNACOS_SERVER_IDENTITY_KEY", value::text);
+    let header = sources.take_optional("RNACOS_SERVER_IDENTITY_KEY", value::parse_string);
     let value = sources.take_secret("RNACOS_SERVER_IDENTITY_VALUE", |text| {
         Ok(Secret::new(text.to_owned()))
     });

@@ -27,9 +27,13 @@ pub struct Dns {
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     let port = sources.take("RNACOS_DNS_PORT", value::port, || 0);
     let host = sources.take("RNACOS_DNS_HOST", value::ip, || IpAddr::V4(Ipv4Addr::LOCALHOST));
-    let namespaces = sources.take_optional("RNACOS_DNS_NAMESPACES", namespaces);
-    let ttl_s = sources.take("RNACOS_DNS_TTL", |text| value::in_range(text, 0, 3_600), || 5);
-    let suffix = sources.take("RNACOS_DNS_SUFFIX", suffix, || "nacos".to_owned());
+    let namespaces = sources.take_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
+    let ttl_s = sources.take(
+        "RNACOS_DNS_TTL",
+        |text| value::parse_integer_in_range(text, 0, 3_600),
+        || 5,
+    );
+    let suffix = sources.take("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
     if port == 0 {
         let others = [
             "RNACOS_DNS_HOST",
@@ -37,8 +41,8 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
             "RNACOS_DNS_TTL",
             "RNACOS_DNS_SUFFIX",
         ];
-        let given = others.into_iter().find(|name| sources.has(name));
-        if let Some(name) = given.filter(|_| !sources.has("RNACOS_DNS_PORT")) {
+        let given = others.into_iter().find(|name| sources.is_set(name));
+        if let Some(name) = given.filter(|_| !sources.is_set("RNACOS_DNS_PORT")) {
             sources.warn(format!("{name} has no effect: set RNACOS_DNS_PORT to enable DNS"));
         }
         return None;
@@ -54,7 +58,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
     })
 }
 
-fn namespaces(text: &str) -> value::Parsed<Namespaces> {
+fn parse_dns_namespaces(text: &str) -> value::ParseResult<Namespaces> {
     if text == "*" {
         return Ok(Namespaces::All);
     }
@@ -69,7 +73,7 @@ fn namespaces(text: &str) -> value::Parsed<Namespaces> {
     ids.collect::<Result<_, _>>().map(Namespaces::Only)
 }
 
-fn suffix(text: &str) -> value::Parsed<String> {
+fn parse_dns_suffix(text: &str) -> value::ParseResult<String> {
     let name = text.strip_prefix('.').unwrap_or(text);
     let name = name.strip_suffix('.').unwrap_or(name);
     if name.len() > SUFFIX_MAX || !dns::has_valid_labels(name) {
@@ -85,7 +89,7 @@ mod tests {
     use super::super::Settings;
     use super::*;
 
-    fn with(name: &str, text: &str) -> Option<Dns> {
+    fn dns_settings_with_value(name: &str, text: &str) -> Option<Dns> {
         let settings = Settings::with(&[("RNACOS_DNS_PORT", "5353"), (name, text)]);
         settings.ok()?.dns
     }
@@ -99,22 +103,31 @@ mod tests {
             ttl_s: 5,
             suffix: "nacos".to_owned(),
         };
-        assert_eq!(with("RNACOS_SDK_HOST", "0.0.0.0"), Some(expected));
+        assert_eq!(
+            dns_settings_with_value("RNACOS_SDK_HOST", "0.0.0.0"),
+            Some(expected)
+        );
     }
 
     #[test]
-    fn values_are_checked() {
+    fn invalid_dns_values_are_rejected() {
         assert_eq!(
-            with("RNACOS_DNS_SUFFIX", ".Svc.Example.").unwrap().suffix,
+            dns_settings_with_value("RNACOS_DNS_SUFFIX", ".Svc.Example.")
+                .unwrap()
+                .suffix,
             "svc.example"
         );
         let named = Namespaces::Only(vec![NamespaceId::default(), NamespaceId::new("Dev")]);
         assert_eq!(
-            with("RNACOS_DNS_NAMESPACES", "public, Dev").unwrap().namespaces,
+            dns_settings_with_value("RNACOS_DNS_NAMESPACES", "public, Dev")
+                .unwrap()
+                .namespaces,
             Some(named)
         );
         assert_eq!(
-            with("RNACOS_DNS_NAMESPACES", "*").unwrap().namespaces,
+            dns_settings_with_value("RNACOS_DNS_NAMESPACES", "*")
+                .unwrap()
+                .namespaces,
             Some(Namespaces::All)
         );
         for (name, text) in [
@@ -127,7 +140,7 @@ mod tests {
             ("RNACOS_DNS_TTL", "3601"),
             ("RNACOS_HTTP_PORT", "5353"),
         ] {
-            assert_eq!(with(name, text), None, "{name}={text}");
+            assert_eq!(dns_settings_with_value(name, text), None, "{name}={text}");
         }
     }
 }

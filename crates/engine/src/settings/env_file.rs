@@ -38,7 +38,7 @@ pub struct EnvFile {
 pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     let mut file = EnvFile::default();
     let mut lines_of = BTreeMap::new();
-    let mut mistakes = Vec::new();
+    let mut errors = Vec::new();
     let bytes = from_utf16(bytes);
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
     for (line, bytes) in (1..).zip(lines(bytes)) {
@@ -46,7 +46,7 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
             Ok(Some(setting)) => setting,
             Ok(None) => continue,
             Err(problem) => {
-                mistakes.push(MalformedLine { line, problem });
+                errors.push(MalformedLine { line, problem });
                 continue;
             }
         };
@@ -60,11 +60,7 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
         }
         file.values.insert(name.clone(), value.clone());
     }
-    if mistakes.is_empty() {
-        Ok(file)
-    } else {
-        Err(mistakes)
-    }
+    if errors.is_empty() { Ok(file) } else { Err(errors) }
 }
 
 /// Converts UTF-16 to UTF-8. UTF-16 is detected by its byte-order mark, or by the zero byte of the first letter. Other
@@ -179,7 +175,7 @@ fn parse_value(text: &str) -> Result<String, String> {
 
 /// Removes a pair of quotes around the entire value, parsing it as in a file; `None` if there is no such pair.
 /// `docker run --env-file` and lists in Compose files pass the quotes through.
-pub fn unquoted(text: &str) -> Option<String> {
+pub fn strip_quotes(text: &str) -> Option<String> {
     match parse_quoted(text)? {
         Ok((value, "")) => Some(value),
         Ok(_) => None,
@@ -264,7 +260,7 @@ mod tests {
             (r#""C:\data""#, r"C:\data"),
             ("''", ""),
         ] {
-            assert_eq!(unquoted(given).as_deref(), Some(value), "{given}");
+            assert_eq!(strip_quotes(given).as_deref(), Some(value), "{given}");
         }
         for given in [
             "/data",
@@ -278,7 +274,7 @@ mod tests {
             "'a' # 'b'",
             "'a'b'",
         ] {
-            assert_eq!(unquoted(given), None, "{given}");
+            assert_eq!(strip_quotes(given), None, "{given}");
         }
     }
 
@@ -310,18 +306,18 @@ mod tests {
     fn comments_may_be_in_any_encoding_and_values_may_not() {
         let file = parse(b"# \xb6\xcb\xbf\xda\nA=1 # \xb6\xcb\n").unwrap();
         assert_eq!(file.values.get("A").map(String::as_str), Some("1"));
-        let mistakes = parse(b"# c\nA=\xc2\xb7\xbe\xb6\n").unwrap_err();
+        let errors = parse(b"# c\nA=\xc2\xb7\xbe\xb6\n").unwrap_err();
         assert_eq!(
-            mistakes[0].to_string(),
+            errors[0].to_string(),
             "line 2: the value of A is not valid UTF-8: save the file as UTF-8"
         );
     }
 
     #[test]
     fn every_malformed_line_is_reported() {
-        let mistakes = parse(b"A=1\nnonsense\n=1\nB=\"open\nC='x' y\nD=\"\\q\"\n").unwrap_err();
+        let errors = parse(b"A=1\nnonsense\n=1\nB=\"open\nC='x' y\nD=\"\\q\"\n").unwrap_err();
         assert_eq!(
-            mistakes.iter().map(|mistake| mistake.line).collect::<Vec<_>>(),
+            errors.iter().map(|error| error.line).collect::<Vec<_>>(),
             [2, 3, 4, 5, 6]
         );
     }

@@ -8,9 +8,9 @@ use std::io;
 use std::path::PathBuf;
 
 pub use self::ldap::{Ldap, LdapLogin, LdapUrl};
-pub use self::oidc::{CALLBACKS, Oidc, Provider};
+pub use self::oidc::{CALLBACK_PATHS, Oidc, Provider};
 use super::{Secret, Sources, read_file, value};
-use domain::access::{ADMINISTRATOR, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
+use domain::access::{ADMINISTRATOR_ROLE, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
 
 const PASSWORD_LOGIN: &str = "RNACOS_PASSWORD_LOGIN";
 
@@ -110,7 +110,7 @@ impl GroupRoles {
     }
 
     /// Adds the comma-separated groups from an r-nacos variable.
-    fn add(&mut self, role: &str, groups: &str) {
+    fn add_groups(&mut self, role: &str, groups: &str) {
         let groups = groups.split(',').map(str::trim).filter(|group| !group.is_empty());
         self.by_group
             .extend(groups.map(|group| (role.into(), group.into())));
@@ -118,7 +118,7 @@ impl GroupRoles {
 }
 
 /// Parses `ROLE=GROUP;ROLE=GROUP`. Group names may contain commas and equals signs.
-fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
+fn group_roles(text: &str) -> value::ParseResult<GroupRoles> {
     let expected =
         || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
     let mut roles = GroupRoles::default();
@@ -138,9 +138,9 @@ fn group_roles(text: &str) -> value::Parsed<GroupRoles> {
 }
 
 /// Parses an r-nacos role name. Users imported from r-nacos get the same roles.
-fn parse_r_nacos_role(text: &str) -> value::Parsed<Box<str>> {
+fn parse_r_nacos_role(text: &str) -> value::ParseResult<Box<str>> {
     match text.to_ascii_lowercase().as_str() {
-        "manager" | "admin" | "0" => Ok(ADMINISTRATOR.into()),
+        "manager" | "admin" | "0" => Ok(ADMINISTRATOR_ROLE.into()),
         "developer" | "1" => Ok("developer".into()),
         "visitor" | "2" => Ok("visitor".into()),
         _ => Err("expected MANAGER, DEVELOPER or VISITOR".to_owned()),
@@ -152,7 +152,7 @@ fn parse_or_report<T>(
     sources: &mut Sources,
     name: &'static str,
     text: &str,
-    parse: impl Fn(&str) -> value::Parsed<T>,
+    parse: impl Fn(&str) -> value::ParseResult<T>,
 ) -> Option<T> {
     let parsed = parse(text);
     parsed
@@ -194,7 +194,7 @@ impl StoredSecret {
 /// Reads a secret that is either in the setting `name` or in the file that the setting `file` names.
 fn stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
     let text = sources.take_secret(name, |text| Ok(Secret::new(text.to_owned())));
-    let path = sources.take_optional(file, value::text);
+    let path = sources.take_optional(file, value::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {
             sources.report_error(file, &format!("conflicts with {name}: remove one of them"));

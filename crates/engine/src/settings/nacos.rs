@@ -9,10 +9,10 @@ use super::value;
 
 /// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Effect {
+enum NacosVariableHandling {
     /// A warning is logged.
     Warned,
-    /// Like [`Effect::Warned`], and the node does not bootstrap a cluster.
+    /// Like [`NacosVariableHandling::Warned`], and the node does not bootstrap a cluster.
     Refused,
 }
 
@@ -25,7 +25,7 @@ struct Variable {
     asks: fn(&str) -> bool,
     /// Equivalent settings of this server. If one of them is set, there is no warning.
     instead: &'static [&'static str],
-    effect: Effect,
+    effect: NacosVariableHandling,
     /// Advice for the operator.
     advice: &'static str,
 }
@@ -63,7 +63,7 @@ const VARIABLES: &[Variable] = &[
         names: &["NACOS_AUTH_ENABLE", "NACOS_CORE_AUTH_ENABLED"],
         asks: is_true,
         instead: &["RNACOS_ENABLE_OPEN_API_AUTH"],
-        effect: Effect::Refused,
+        effect: NacosVariableHandling::Refused,
         advice: "set RNACOS_ENABLE_OPEN_API_AUTH=true to require client authentication, and RNACOS_INIT_ADMIN_PASSWORD \
              to create the first administrator",
     },
@@ -71,7 +71,7 @@ const VARIABLES: &[Variable] = &[
         names: &["NACOS_AUTH_ADMIN_ENABLE", "NACOS_CORE_AUTH_ADMIN_ENABLED"],
         asks: is_true,
         instead: &["RNACOS_ENABLE_ADMIN_AUTH", "RNACOS_INIT_ADMIN_PASSWORD"],
-        effect: Effect::Refused,
+        effect: NacosVariableHandling::Refused,
         advice: "set RNACOS_ENABLE_ADMIN_AUTH=true to require authentication for the admin API, and \
              RNACOS_INIT_ADMIN_PASSWORD to create the first administrator",
     },
@@ -79,7 +79,7 @@ const VARIABLES: &[Variable] = &[
         names: &["NACOS_AUTH_CONSOLE_ENABLE", "NACOS_CORE_AUTH_CONSOLE_ENABLED"],
         asks: is_false,
         instead: &["RNACOS_ENABLE_CONSOLE_AUTH"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "the console requires a login. RNACOS_ENABLE_CONSOLE_AUTH=false disables the login if RNACOS_SDK_HOST is \
              a loopback address",
     },
@@ -87,7 +87,7 @@ const VARIABLES: &[Variable] = &[
         names: &["NACOS_AUTH_TOKEN"],
         asks: is_set,
         instead: &["RNACOS_TOKEN_SECRET_KEY"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "the cluster generates a secret for login tokens automatically. To use your own, set \
              RNACOS_TOKEN_SECRET_KEY",
     },
@@ -95,35 +95,35 @@ const VARIABLES: &[Variable] = &[
         names: &["NACOS_AUTH_TOKEN_EXPIRE_SECONDS"],
         asks: |text| text != "18000",
         instead: &["RNACOS_API_LOGIN_TIMEOUT"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_API_LOGIN_TIMEOUT",
     },
     Variable {
         names: &["NACOS_AUTH_IDENTITY_KEY"],
         asks: is_set,
         instead: &["RNACOS_SERVER_IDENTITY_KEY"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: IDENTITY_ADVICE,
     },
     Variable {
         names: &["NACOS_AUTH_IDENTITY_VALUE"],
         asks: is_set,
         instead: &["RNACOS_SERVER_IDENTITY_VALUE"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: IDENTITY_ADVICE,
     },
     Variable {
         names: &["NACOS_AUTH_SYSTEM_TYPE"],
         asks: |text| !text.eq_ignore_ascii_case("nacos"),
         instead: &["RNACOS_LDAP_URL", "RNACOS_OIDC_ISSUER"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "users log in with local accounts, or with SSO and LDAP accounts as described in docs/guides/sso.md and docs/guides/ldap.md",
     },
     Variable {
         names: &["NACOS_CORE_AUTH_LDAP_URL", "NACOS_PLUGIN_AUTH_LDAP_URL"],
         asks: is_set,
         instead: &["RNACOS_LDAP_URL"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_LDAP_URL. docs/guides/ldap.md lists the replacement for each LDAP setting",
     },
     Variable {
@@ -133,44 +133,44 @@ const VARIABLES: &[Variable] = &[
         ],
         asks: is_set,
         instead: &["RNACOS_OIDC_ISSUER"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_OIDC_ISSUER. docs/guides/sso.md lists the replacement for each OIDC setting",
     },
     Variable {
         names: &["NACOS_SERVERS"],
-        asks: has_several,
+        asks: has_multiple_entries,
         instead: &[
             "RNACOS_RAFT_MEMBERS",
             "RNACOS_RAFT_JOIN_ADDR",
             "RNACOS_RAFT_AUTO_INIT",
         ],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes. Otherwise each node bootstraps its own \
              cluster",
     },
     Variable {
         names: &["MEMBER_LIST"],
-        asks: has_several,
+        asks: has_multiple_entries,
         instead: &[
             "RNACOS_RAFT_MEMBERS",
             "RNACOS_RAFT_JOIN_ADDR",
             "RNACOS_RAFT_AUTO_INIT",
         ],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "if it is intended for this server, set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
     },
     Variable {
         names: &["NACOS_SERVER_IP"],
         asks: is_set,
         instead: &["RNACOS_RAFT_NODE_ADDR", "RNACOS_SDK_HOST"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "in a cluster, set RNACOS_RAFT_NODE_ADDR",
     },
     Variable {
         names: &["NACOS_APPLICATION_PORT"],
         asks: |text| text != "8848",
         instead: &["RNACOS_HTTP_PORT"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_HTTP_PORT",
     },
     Variable {
@@ -181,7 +181,7 @@ const VARIABLES: &[Variable] = &[
         ],
         asks: |text| !matches!(text.trim_matches('/'), "" | "nacos"),
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "all routes are served under both /nacos and /. Set the context path of clients to one of these, or \
              rewrite the prefix in a proxy",
     },
@@ -189,56 +189,56 @@ const VARIABLES: &[Variable] = &[
         names: &["NACOS_CONSOLE_PORT"],
         asks: is_set,
         instead: &["RNACOS_HTTP_CONSOLE_PORT"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "the console is served on the HTTP port and on RNACOS_HTTP_CONSOLE_PORT",
     },
     Variable {
         names: &["NACOS_CONSOLE_UI_ENABLED"],
         asks: is_false,
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "the console cannot be disabled. It requires a login",
     },
     Variable {
         names: &["NACOS_CORE_PARAM_CHECK_ENABLED"],
         asks: is_false,
         instead: &["RNACOS_PARAM_CHECK"],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "set RNACOS_PARAM_CHECK=false",
     },
     Variable {
         names: &["NACOS_EXT_PLUGIN_DIRS"],
         asks: is_set,
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: "this server does not support plugins",
     },
     Variable {
         names: &["SPRING_DATASOURCE_PLATFORM"],
         asks: |text| !text.eq_ignore_ascii_case("derby"),
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_HOST"],
         asks: is_set,
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_DB_NAME"],
         asks: is_set,
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
     Variable {
         names: &["MYSQL_SERVICE_USER"],
         asks: is_set,
         instead: &[],
-        effect: Effect::Warned,
+        effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
 ];
@@ -274,7 +274,7 @@ pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> N
     for (names, variable) in found {
         let verb = if names.len() == 1 { "has" } else { "have" };
         let sentence = format!("{} {verb} no effect: {}", names.join(", "), variable.advice);
-        if variable.effect == Effect::Refused {
+        if variable.effect == NacosVariableHandling::Refused {
             carried.refusals.push((sentence.clone(), names.join(" and ")));
         }
         carried.warnings.push(sentence);
@@ -299,7 +299,7 @@ pub fn nacos_markdown() -> String {
         let refusal = match same {
             [
                 Variable {
-                    effect: Effect::Refused,
+                    effect: NacosVariableHandling::Refused,
                     ..
                 },
                 ..,
@@ -324,7 +324,7 @@ fn is_false(text: &str) -> bool {
     value::boolean(text) == Ok(false)
 }
 
-fn has_several(text: &str) -> bool {
+fn has_multiple_entries(text: &str) -> bool {
     let servers = text.split([',', ' ', ';', '\n']);
     servers.filter(|server| !server.is_empty()).count() > 1
 }
@@ -333,7 +333,7 @@ fn has_several(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn report_for(pairs: &[(&str, &str)]) -> NacosVariableReport {
+    fn report_for_variables(pairs: &[(&str, &str)]) -> NacosVariableReport {
         check_nacos_variables(|name| {
             let pair = pairs.iter().find(|(known, _)| *known == name);
             pair.map(|(_, text)| (*text).to_owned())
@@ -349,7 +349,7 @@ mod tests {
             "nacos_core_auth_enabled",
             "NACOS_AUTH_ADMIN_ENABLE",
         ] {
-            let found = report_for(&[(name, "true")]);
+            let found = report_for_variables(&[(name, "true")]);
             assert_eq!(found.refusals.len(), 1, "{name}");
             assert!(found.warnings[0].starts_with(&format!("{name}=true has no effect: set RNACOS_")));
             assert_eq!(
@@ -362,25 +362,28 @@ mod tests {
                     .expect("a reason")
                     .ends_with(&format!("remove {name}=true instead"))
             );
-            assert_eq!(report_for(&[(name, "false")]), NacosVariableReport::default());
+            assert_eq!(
+                report_for_variables(&[(name, "false")]),
+                NacosVariableReport::default()
+            );
         }
         let answered = [
             ("NACOS_AUTH_ENABLE", "true"),
             ("RNACOS_ENABLE_OPEN_API_AUTH", "false"),
         ];
-        assert_eq!(report_for(&answered), NacosVariableReport::default());
+        assert_eq!(report_for_variables(&answered), NacosVariableReport::default());
     }
 
     #[test]
     fn custom_context_path_is_reported() {
         assert_eq!(
-            report_for(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")])
+            report_for_variables(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")])
                 .warnings
                 .len(),
             1
         );
         assert_eq!(
-            report_for(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
+            report_for_variables(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
             NacosVariableReport::default()
         );
     }
@@ -388,20 +391,20 @@ mod tests {
     #[test]
     fn node_list_variable_points_to_replacement() {
         let servers = ("NACOS_SERVERS", "nacos1:8848 nacos2:8848 nacos3:8848");
-        assert_eq!(report_for(&[servers]).warnings.len(), 1);
+        assert_eq!(report_for_variables(&[servers]).warnings.len(), 1);
         assert_eq!(
-            report_for(&[("NACOS_SERVERS", "nacos1:8848")]),
+            report_for_variables(&[("NACOS_SERVERS", "nacos1:8848")]),
             NacosVariableReport::default()
         );
         assert_eq!(
-            report_for(&[servers, ("RNACOS_RAFT_MEMBERS", "a:1,b:1")]),
+            report_for_variables(&[servers, ("RNACOS_RAFT_MEMBERS", "a:1,b:1")]),
             NacosVariableReport::default()
         );
     }
 
     #[test]
     fn database_is_reported_once_without_secrets() {
-        let found = report_for(&[
+        let found = report_for_variables(&[
             ("SPRING_DATASOURCE_PLATFORM", "mysql"),
             ("MYSQL_SERVICE_HOST", "db"),
             ("MYSQL_SERVICE_USER", "nacos"),
@@ -418,7 +421,7 @@ mod tests {
 
     #[test]
     fn client_variables_and_service_links_are_ignored() {
-        let found = report_for(&[
+        let found = report_for_variables(&[
             ("NACOS_SERVER_ADDR", "nacos:8848"),
             ("NACOS_USERNAME", "nacos"),
             ("MYSQL_SERVICE_HOST", "10.0.0.1"),

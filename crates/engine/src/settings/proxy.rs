@@ -28,7 +28,7 @@ enum Hosts {
 
 impl Proxy {
     /// Returns the proxy URL, unless this host bypasses the proxy. No name is resolved for the check.
-    pub fn url_for(&self, host: &str, port: u16) -> Option<&str> {
+    pub fn url_for_host(&self, host: &str, port: u16) -> Option<&str> {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         let address = host.parse::<IpAddr>().ok().map(|address| address.to_canonical());
         let mut entries = self.direct.iter().flat_map(|direct| &direct.0);
@@ -48,14 +48,14 @@ impl Proxy {
 }
 
 /// Parses names, addresses and networks, separated by commas or spaces.
-pub(super) fn direct_hosts(text: &str) -> value::Parsed<DirectHosts> {
+pub(super) fn direct_hosts(text: &str) -> value::ParseResult<DirectHosts> {
     let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
-    let entries = entries.map(entry).collect::<Option<_>>();
+    let entries = entries.map(parse_no_proxy_entry).collect::<Option<_>>();
     let expected = "expected a comma-separated list of host names, IP addresses and CIDR ranges, such as example.com,10.0.0.0/8";
     entries.map(DirectHosts).ok_or_else(|| expected.to_owned())
 }
 
-fn entry(text: &str) -> Option<(Hosts, Option<u16>)> {
+fn parse_no_proxy_entry(text: &str) -> Option<(Hosts, Option<u16>)> {
     let (host, port) = match text.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, Some(port.parse().ok()?)),
         _ => (text, None),
@@ -93,12 +93,16 @@ mod tests {
             "FD00:0::7",
             "::1",
         ] {
-            assert_eq!(proxy.url_for(direct, 80), None, "{direct}");
+            assert_eq!(proxy.url_for_host(direct, 80), None, "{direct}");
         }
         for other in ["notcorp.test", "corp.test.example", "c.test", "11.0.0.1", "::2"] {
-            assert_eq!(proxy.url_for(other, 80), Some("http://proxy:3128"), "{other}");
+            assert_eq!(
+                proxy.url_for_host(other, 80),
+                Some("http://proxy:3128"),
+                "{other}"
+            );
         }
-        assert_eq!(proxy.url_for("c.test", 8443), None);
+        assert_eq!(proxy.url_for_host("c.test", 8443), None);
         for wrong in ["http://a.test", "10.*", "10.0.0.0/33", "a;b", "."] {
             assert!(direct_hosts(wrong).is_err(), "{wrong}");
         }

@@ -24,29 +24,29 @@ impl ExistingData {
     /// Inspects the configured data directory. `holds_data` returns whether a node has used a directory.
     pub(super) fn find(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> ExistingData {
         let mut names = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"].into_iter();
-        let Some((name, folder)) = names.find_map(|name| Some((name, sources.value(name)?))) else {
+        let Some((name, dir)) = names.find_map(|name| Some((name, sources.value(name)?))) else {
             return ExistingData {
                 has_data: holds_data(Path::new(super::DEFAULT_DATA_DIR)),
                 ..ExistingData::default()
             };
         };
-        let is_used = holds_data(Path::new(&folder));
+        let is_used = holds_data(Path::new(&dir));
         let mut stored = ExistingData {
             has_data: is_used,
             ..ExistingData::default()
         };
         let quoted = sources
-            .quoted(name)
+            .quoted_value(name)
             .filter(|quoted| holds_data(Path::new(quoted)));
         let Some(quoted) = quoted else {
             return stored;
         };
         stored.has_data = true;
-        let (from, to) = (shell_quote(&quoted), shell_quote(&folder));
+        let (from, to) = (shell_quote(&quoted), shell_quote(&dir));
         stored.warnings.push(if is_used {
             format!(
                 "an earlier version treated the quotes in {name}={quoted} as part of the path, and left data in \
-                 {from} under the working directory. That data is not used, because {folder} also contains data: \
+                 {from} under the working directory. That data is not used, because {dir} also contains data: \
                  delete it if it is no longer needed"
             )
         } else {

@@ -27,7 +27,7 @@ const CONSOLE_PORT_OFFSET: u16 = 2_000;
 impl Settings {
     /// Reads all settings. Errors are collected in `sources`; the result is only valid if there are none.
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
-        let memory_bytes = sources.take("RNACOS_MEMORY", memory, capacity::memory_bytes);
+        let memory_bytes = sources.take("RNACOS_MEMORY", parse_memory_size, capacity::memory_bytes);
         let network = network(sources, memory_bytes);
         let storage = storage(sources);
         let cluster = cluster(sources, &network);
@@ -36,7 +36,7 @@ impl Settings {
         let dns = dns::read(sources, &network);
         let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
         let access = access::read(sources, network.host.is_loopback() && is_console_local);
-        let operation = operation(sources, memory_bytes);
+        let operation = read_operational_settings(sources, memory_bytes);
         let nacos = nacos::check_nacos_variables(|name| sources.value(name));
         let cluster = Cluster {
             founding_refusal: nacos.bootstrap_blocker(),
@@ -59,8 +59,8 @@ impl Settings {
     }
 }
 
-fn memory(text: &str) -> value::Parsed<usize> {
-    match value::bytes(text)? {
+fn parse_memory_size(text: &str) -> value::ParseResult<usize> {
+    match value::parse_byte_size(text)? {
         ..MEMORY_BYTES_MIN => Err("expected a size of at least 64MiB with a unit, such as 24GiB".to_owned()),
         bytes => Ok(usize::try_from(bytes).unwrap_or(usize::MAX)),
     }
@@ -75,7 +75,7 @@ fn ports(sources: &mut Sources) -> (u16, u16) {
         http_port.checked_add(GRPC_PORT_OFFSET)
     };
     let grpc_port = sources.take("RNACOS_GRPC_PORT", value::port, || derived.unwrap_or(0));
-    if derived.is_none() && !sources.has("RNACOS_GRPC_PORT") {
+    if derived.is_none() && !sources.is_set("RNACOS_GRPC_PORT") {
         sources.report_error(
             "RNACOS_HTTP_PORT",
             "the gRPC port (HTTP port + 1000) is out of range: use at most 64535, or set RNACOS_GRPC_PORT",
@@ -105,7 +105,7 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
             "TLS requires a certificate: set RNACOS_HTTP_TLS_CERT_FILE and RNACOS_HTTP_TLS_KEY_FILE",
         );
     }
-    let authorities = sources.take_optional("RNACOS_TLS_CLIENT_CA_FILE", value::text);
+    let authorities = sources.take_optional("RNACOS_TLS_CLIENT_CA_FILE", value::parse_string);
     if authorities.is_some() && grpc_tls.is_none() && http_tls.is_none() {
         sources.report_error(
             "RNACOS_TLS_CLIENT_CA_FILE",
@@ -114,7 +114,7 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
     }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
     let own = sources.value("RNACOS_RAFT_NODE_ADDR");
-    let everywhere = match own.and_then(|own| address::ip(address::split(own.trim()).0)) {
+    let everywhere = match own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0)) {
         Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
         _ => IpAddr::from([0, 0, 0, 0]),
     };
@@ -129,13 +129,17 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
     Network {
         host,
         console: (console_port != 0).then(|| SocketAddr::new(console_host, console_port)),
-        console_is_wanted: sources.has("RNACOS_HTTP_CONSOLE_PORT"),
+        console_is_wanted: sources.is_set("RNACOS_HTTP_CONSOLE_PORT"),
         http_port,
         grpc_port,
-        workers: sources.take("RNACOS_HTTP_WORKERS", value::count, cores),
-        connections_max: sources.take("RNACOS_HTTP_CONNECTIONS_MAX", value::count, connections_default),
-        grpc_connections_max: sources.take("RNACOS_GRPC_CONNECTIONS_MAX", value::count, || {
-            capacity::connections_for(memory_bytes)
+        workers: sources.take("RNACOS_HTTP_WORKERS", value::parse_count, cores),
+        connections_max: sources.take(
+            "RNACOS_HTTP_CONNECTIONS_MAX",
+            value::parse_count,
+            connections_default,
+        ),
+        grpc_connections_max: sources.take("RNACOS_GRPC_CONNECTIONS_MAX", value::parse_count, || {
+            capacity::connections_max_for_memory(memory_bytes)
         }),
         compress: sources.take("RNACOS_COMPRESS", value::boolean, || true),
         trusted_proxies: sources
@@ -158,7 +162,7 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
 
 /// Certificate chain and key, which must be set together.
 fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathBuf, PathBuf)> {
-    let files = names.map(|name| sources.take_optional(name, value::text));
+    let files = names.map(|name| sources.take_optional(name, value::parse_string));
     match files {
         [Some(certificate), Some(key)] => Some((certificate.into(), key.into())),
         [None, None] => None,
@@ -182,10 +186,10 @@ fn connections_default() -> usize {
 }
 
 fn storage(sources: &mut Sources) -> Storage {
-    let dir = sources.take("RNACOS_CONFIG_DB_DIR", value::text, || {
+    let dir = sources.take("RNACOS_CONFIG_DB_DIR", value::parse_string, || {
         DEFAULT_DATA_DIR.to_owned()
     });
-    let dir = sources.take("RNACOS_DATA_DIR", value::text, || dir);
+    let dir = sources.take("RNACOS_DATA_DIR", value::parse_string, || dir);
     let dir = sources.existing_data().quoted_folder.clone().unwrap_or(dir);
     let backup_token = sources.take_secret("RNACOS_BACKUP_TOKEN", value::secret);
     if backup_token
@@ -198,10 +202,10 @@ fn storage(sources: &mut Sources) -> Storage {
     }
     Storage {
         dir: PathBuf::from(dir),
-        disk_reserve_bytes: sources.take_optional("RNACOS_DISK_RESERVE", value::bytes),
+        disk_reserve_bytes: sources.take_optional("RNACOS_DISK_RESERVE", value::parse_byte_size),
         retention_interval: Duration::from_millis(sources.take(
             "RNACOS_RETENTION_INTERVAL_MS",
-            value::positive,
+            value::parse_positive_integer,
             || 3_600_000,
         )),
         backups: backups(sources),
@@ -210,9 +214,9 @@ fn storage(sources: &mut Sources) -> Storage {
 }
 
 fn backups(sources: &mut Sources) -> Option<Backups> {
-    let dir = sources.take_optional("RNACOS_BACKUP_DIR", value::text);
+    let dir = sources.take_optional("RNACOS_BACKUP_DIR", value::parse_string);
     let every = sources.take_optional("RNACOS_BACKUP_EVERY", value::interval);
-    let keep = sources.take("RNACOS_BACKUP_KEEP", value::count, || 7);
+    let keep = sources.take("RNACOS_BACKUP_KEEP", value::parse_count, || 7);
     dir.map(|dir| Backups {
         dir: dir.into(),
         every: every.unwrap_or(Duration::from_secs(86_400)),
@@ -232,7 +236,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         };
         SocketAddr::new(host, grpc.port()).to_string()
     });
-    let is_own = |other: &str| address::same(other, &node_address);
+    let is_own = |other: &str| address::same_host_and_port(other, &node_address);
     let join_address = sources.take_optional("RNACOS_RAFT_JOIN_ADDR", value::host_port);
     // The r-nacos Helm chart gives every pod the address of the first one, which bootstraps the cluster.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
@@ -271,10 +275,10 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         required,
         certificate: network.grpc_tls.clone(),
     });
-    let level = |text: &str| value::in_range(text, 1, 1_000);
+    let level = |text: &str| value::parse_integer_in_range(text, 1, 1_000);
     let level_max = sources.take_optional("RNACOS_FEATURE_LEVEL_MAX", level);
     Cluster {
-        name: sources.take_optional("RNACOS_CLUSTER_NAME", value::title),
+        name: sources.take_optional("RNACOS_CLUSTER_NAME", value::parse_display_name),
         colour: sources.take_optional("RNACOS_CLUSTER_COLOUR", value::colour),
         node_id,
         node_address,
@@ -290,9 +294,11 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
 }
 
 fn config(sources: &mut Sources) -> Config {
-    let content =
-        |text: &str| value::bytes(text).and_then(|n| value::in_range(&n.to_string(), 1, CONTENT_BYTES_MAX));
-    let history = |text: &str| value::in_range(text, 1, 10_000);
+    let content = |text: &str| {
+        value::parse_byte_size(text)
+            .and_then(|n| value::parse_integer_in_range(&n.to_string(), 1, CONTENT_BYTES_MAX))
+    };
+    let history = |text: &str| value::parse_integer_in_range(text, 1, 10_000);
     let consistency = |text: &str| {
         let consistency = Consistency::parse(&text.to_ascii_lowercase());
         consistency.ok_or_else(|| "expected local or linearizable".to_owned())
@@ -318,7 +324,8 @@ fn naming(sources: &mut Sources) -> Naming {
         _ => Err("expected off, tcp or all".to_owned()),
     };
     let keep = "RNACOS_NAMING_KEEP_EMPTY_SERVICES";
-    let metadata = |text: &str| value::in_range(text, 1, METADATA_LIMIT_MAX).map(|n| n as usize);
+    let metadata =
+        |text: &str| value::parse_integer_in_range(text, 1, METADATA_LIMIT_MAX).map(|n| n as usize);
     Naming {
         health_checks: sources.take("RNACOS_NAMING_HEALTH_CHECKS", checks, HealthChecks::default),
         check_networks: sources
@@ -335,9 +342,9 @@ fn naming(sources: &mut Sources) -> Naming {
     }
 }
 
-fn operation(sources: &mut Sources, memory_bytes: usize) -> Operation {
-    let timeout = |text: &str| value::in_range(text, 100, 60_000);
-    let stop = |text: &str| value::in_range(text, 1, 600);
+fn read_operational_settings(sources: &mut Sources, memory_bytes: usize) -> Operation {
+    let timeout = |text: &str| value::parse_integer_in_range(text, 100, 60_000);
+    let stop = |text: &str| value::parse_integer_in_range(text, 1, 600);
     let format = |text: &str| match text.to_ascii_lowercase().as_str() {
         "text" => Ok(LogFormat::Text),
         "json" => Ok(LogFormat::Json),
@@ -353,7 +360,7 @@ fn operation(sources: &mut Sources, memory_bytes: usize) -> Operation {
             .unwrap_or_default(),
         http_proxy: sources.take_secret("RNACOS_HTTP_PROXY", value::proxy),
         no_proxy: sources.take_optional("RNACOS_NO_PROXY", super::proxy::direct_hosts),
-        log_filter: sources.take("RUST_LOG", value::text, || "info".to_owned()),
+        log_filter: sources.take("RUST_LOG", value::parse_string, || "info".to_owned()),
         log_format: sources.take("RNACOS_LOG_FORMAT", format, LogFormat::default),
     }
 }

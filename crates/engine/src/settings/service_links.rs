@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 
-const HOST: &str = "_SERVICE_HOST";
+const SERVICE_HOST_SUFFIX: &str = "_SERVICE_HOST";
 
 /// Removes the service link variables. Returns a warning for each that has the name of a setting.
 pub(super) fn remove(environment: &mut BTreeMap<String, String>) -> Vec<String> {
     let services: Vec<String> = environment
         .keys()
-        .filter_map(|name| name.strip_suffix(HOST))
+        .filter_map(|name| name.strip_suffix(SERVICE_HOST_SUFFIX))
         .filter(|service| environment.contains_key(&format!("{service}_SERVICE_PORT")))
         .map(str::to_owned)
         .collect();

@@ -74,13 +74,13 @@ impl fmt::Display for Mistakes {
             1 => writeln!(f, "invalid setting:")?,
             n => writeln!(f, "{n} invalid settings:")?,
         }
-        for mistake in &self.0 {
-            match &mistake.given {
+        for error in &self.0 {
+            match &error.given {
                 Some((given, source)) => {
                     let given = mask_credentials(given);
-                    writeln!(f, "  {}={given} ({source}): {}", mistake.name, mistake.expected)?
+                    writeln!(f, "  {}={given} ({source}): {}", error.name, error.expected)?
                 }
-                None => writeln!(f, "  {}: {}", mistake.name, mistake.expected)?,
+                None => writeln!(f, "  {}: {}", error.name, error.expected)?,
             }
         }
         f.write_str("`rnacos --help` lists every setting with its default.")
@@ -145,7 +145,7 @@ impl Sources {
         };
         match env_file::parse(&text) {
             Ok(file) => {
-                self.file = without_empty(file.values);
+                self.file = without_empty_values(file.values);
                 self.remarks = file.remarks;
             }
             Err(malformed) => self.mistakes.extend(malformed.into_iter().map(|line| Mistake {
@@ -176,7 +176,7 @@ impl Sources {
     pub(super) fn take<T: fmt::Display>(
         &mut self,
         name: &'static str,
-        parse: impl Fn(&str) -> value::Parsed<T>,
+        parse: impl Fn(&str) -> value::ParseResult<T>,
         default: impl FnOnce() -> T,
     ) -> T {
         self.take_optional(name, parse).unwrap_or_else(|| {
@@ -193,7 +193,7 @@ impl Sources {
     pub(super) fn take_optional<T>(
         &mut self,
         name: &'static str,
-        parse: impl Fn(&str) -> value::Parsed<T>,
+        parse: impl Fn(&str) -> value::ParseResult<T>,
     ) -> Option<T> {
         let setting = find(name).unwrap_or_else(|| panic!("{name} is missing from the settings table"));
         let Some((text, source)) = self.look_up(name) else {
@@ -230,16 +230,16 @@ impl Sources {
     pub(super) fn take_secret(
         &mut self,
         name: &'static str,
-        parse: impl Fn(&str) -> value::Parsed<value::Secret>,
+        parse: impl Fn(&str) -> value::ParseResult<value::Secret>,
     ) -> Option<value::Secret> {
         let secret = self.take_optional(name, parse)?;
-        Some(secret.with_quoted(self.quoted(name)))
+        Some(secret.with_quoted_form(self.quoted_value(name)))
     }
 
     /// The value with its quotes, if this node has data. The node was running with that value, so it may keep using it
     /// even if the unquoted value is invalid.
     pub(super) fn legacy_quoted_value(&self, name: &str) -> Option<String> {
-        self.quoted(name).filter(|_| self.stored.has_data)
+        self.quoted_value(name).filter(|_| self.stored.has_data)
     }
 
     /// The effective value, if one was set. The name need not be that of a setting.
@@ -248,14 +248,14 @@ impl Sources {
     }
 
     /// The value with the quotes in which it was given; `None` without quotes.
-    pub(super) fn quoted(&self, name: &str) -> Option<String> {
+    pub(super) fn quoted_value(&self, name: &str) -> Option<String> {
         let (text, source) = self.raw_value(name)?;
-        let is_quoted = !matches!(source, ValueSource::File(_)) && env_file::unquoted(text).is_some();
+        let is_quoted = !matches!(source, ValueSource::File(_)) && env_file::strip_quotes(text).is_some();
         is_quoted.then(|| text.to_owned())
     }
 
     /// True if the setting was set explicitly.
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(super) fn is_set(&self, name: &str) -> bool {
         self.look_up(name).is_some()
     }
 
@@ -301,7 +301,7 @@ impl Sources {
             let (name, path) = (setting.name, self.path.display());
             let in_file = self.file.get(name)?;
             let (value, source) = self.look_up(name)?;
-            if value == *in_file || self.quoted(name).as_ref() == Some(in_file) {
+            if value == *in_file || self.quoted_value(name).as_ref() == Some(in_file) {
                 return None;
             }
             Some(match source {
@@ -332,7 +332,7 @@ impl Sources {
                 }
                 let quotes = ['"', '\''];
                 let is_quoted = value.starts_with(quotes) || value.ends_with(quotes);
-                (is_quoted && env_file::unquoted(value).is_none()).then(|| {
+                (is_quoted && env_file::strip_quotes(value).is_none()).then(|| {
                     format!("{name}={value} has an unmatched quote, which is treated as part of the value")
                 })
             });
@@ -374,7 +374,7 @@ impl Sources {
     }
 
     /// The effective settings, as an env file with comments.
-    pub fn printed(&self) -> String {
+    pub fn render_effective_settings(&self) -> String {
         let mut text = String::new();
         for (name, value, source) in &self.taken {
             let set = *source != ValueSource::Default && value != "(hidden)";
@@ -419,17 +419,17 @@ fn normalize_name(name: &str) -> String {
 }
 
 fn without_quotes(text: &str) -> String {
-    env_file::unquoted(text).unwrap_or_else(|| text.to_owned())
+    env_file::strip_quotes(text).unwrap_or_else(|| text.to_owned())
 }
 
-fn without_empty(mut values: BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn without_empty_values(mut values: BTreeMap<String, String>) -> BTreeMap<String, String> {
     values.retain(|_, value| !value.trim().is_empty());
     values
 }
 
 /// The setting whose name is at most three edits away.
 fn closest_setting(name: &str) -> Option<&'static str> {
-    domain::model::nearest(name, SETTINGS.iter().map(|setting| setting.name), 3)
+    domain::model::nearest_name(name, SETTINGS.iter().map(|setting| setting.name), 3)
 }
 
 /// Replaces the credentials with `***`, if the value is a URL that contains any.

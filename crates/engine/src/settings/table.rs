@@ -38,9 +38,9 @@ const CLUSTER: &str = "Cluster";
 const CONFIG: &str = "Configuration store";
 const NAMING: &str = "Service registry";
 const DNS: &str = "DNS";
-const ACCESS: &str = "Authentication and permissions";
+const ACCESS_HELP_GROUP: &str = "Authentication and permissions";
 const EXTERNAL_AUTH: &str = "SSO and LDAP";
-const OPERATION: &str = "Operation";
+const OPERATION_HELP_GROUP: &str = "Operation";
 
 const fn row(
     group: &'static str,
@@ -591,7 +591,7 @@ pub const SETTINGS: &[Setting] = &[
         "Domain suffix of the DNS names of services.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_OPEN_API_AUTH",
         "enable-open-api-auth",
@@ -603,7 +603,7 @@ pub const SETTINGS: &[Setting] = &[
          `observe`.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_ADMIN_AUTH",
         "enable-admin-auth",
@@ -613,7 +613,7 @@ pub const SETTINGS: &[Setting] = &[
          `auto`: once an administrator exists, or from the first request if RNACOS_INIT_ADMIN_PASSWORD is set.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_CONSOLE_AUTH",
         "enable-console-auth",
@@ -623,7 +623,7 @@ pub const SETTINGS: &[Setting] = &[
          takes effect only if RNACOS_SDK_HOST and RNACOS_CONSOLE_HOST are loopback addresses.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_INIT_ADMIN_USERNAME",
         "init-admin-username",
@@ -634,7 +634,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            ACCESS,
+            ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_INIT_ADMIN_PASSWORD",
             "init-admin-password",
@@ -647,7 +647,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            ACCESS,
+            ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_TOKEN_SECRET_KEY",
             "token-secret-key",
@@ -658,7 +658,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_API_LOGIN_TIMEOUT",
         "api-login-timeout",
@@ -667,7 +667,7 @@ pub const SETTINGS: &[Setting] = &[
         "Lifetime of a login token.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.3",
         "RNACOS_AI_PUBLIC",
         "ai-public",
@@ -677,7 +677,7 @@ pub const SETTINGS: &[Setting] = &[
          `/registry`, and `GET /v3/client/ai/skills`.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.3",
         "RNACOS_CONSOLE_LOGIN_TIMEOUT",
         "console-login-timeout",
@@ -686,7 +686,7 @@ pub const SETTINGS: &[Setting] = &[
         "Idle timeout of a web console session.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_LOGIN_FAILURES_PER_MINUTE",
         "login-failures-per-minute",
@@ -696,7 +696,7 @@ pub const SETTINGS: &[Setting] = &[
          minute. The limit per address across all users is 20 times as high.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_AUDIT_DAYS",
         "audit-days",
@@ -706,7 +706,7 @@ pub const SETTINGS: &[Setting] = &[
          kept.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_PASSWORD_POLICY",
         "password-policy",
@@ -715,7 +715,7 @@ pub const SETTINGS: &[Setting] = &[
         "Policy for new passwords. `default`: at least 8 characters, and not one of ten well-known passwords.",
     ),
     row(
-        ACCESS,
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_SERVER_IDENTITY_KEY",
         "server-identity-key",
@@ -726,7 +726,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            ACCESS,
+            ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_SERVER_IDENTITY_VALUE",
             "server-identity-value",
@@ -1130,7 +1130,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: label of the SSO button on the login page.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_WRITE_TIMEOUT_MS",
         "write-timeout-ms",
@@ -1140,7 +1140,7 @@ pub const SETTINGS: &[Setting] = &[
          an error. Keep it below 3 s, the SDK timeout.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.4",
         "RNACOS_MEMORY",
         "memory",
@@ -1151,7 +1151,7 @@ pub const SETTINGS: &[Setting] = &[
          memory limit of its own.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_SHUTDOWN_TIMEOUT_SECOND",
         "shutdown-timeout-second",
@@ -1160,7 +1160,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum time for in-flight requests to finish after SIGTERM before the process exits.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_ENABLE_METRICS",
         "enable-metrics",
@@ -1169,7 +1169,7 @@ pub const SETTINGS: &[Setting] = &[
         "Serve `/metrics` in the Prometheus text format.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.3",
         "RNACOS_WEBHOOK_NETWORKS",
         "webhook-networks",
@@ -1181,7 +1181,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..row(
-            OPERATION,
+            OPERATION_HELP_GROUP,
             "0.3",
             "RNACOS_HTTP_PROXY",
             "http-proxy",
@@ -1192,7 +1192,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.4",
         "RNACOS_NO_PROXY",
         "no-proxy",
@@ -1202,7 +1202,7 @@ pub const SETTINGS: &[Setting] = &[
          CIDR range matches only literal IP addresses in a URL.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.1",
         "RUST_LOG",
         "log",
@@ -1211,7 +1211,7 @@ pub const SETTINGS: &[Setting] = &[
         "Log level, or levels by module: `level,module=level,...`. Logs go to standard error.",
     ),
     row(
-        OPERATION,
+        OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_LOG_FORMAT",
         "log-format",
@@ -1221,68 +1221,68 @@ pub const SETTINGS: &[Setting] = &[
     ),
 ];
 
-const fn unsupported(name: &'static str, why: &'static str) -> UnsupportedVariable {
+const fn unsupported_variable(name: &'static str, why: &'static str) -> UnsupportedVariable {
     UnsupportedVariable { name, why }
 }
 
-const WRONG_PASSWORDS: &str = "use RNACOS_LOGIN_FAILURES_PER_MINUTE to limit failed logins";
-const HEARTBEAT_TIMEOUTS: &str = "the heartbeat timeouts are 15 s and 30 s, as in Nacos; instances can override them in their metadata \
+const LOGIN_FAILURES_ADVICE: &str = "use RNACOS_LOGIN_FAILURES_PER_MINUTE to limit failed logins";
+const HEARTBEAT_TIMEOUTS_ADVICE: &str = "the heartbeat timeouts are 15 s and 30 s, as in Nacos; instances can override them in their metadata \
      (preserved.heart.beat.timeout, preserved.ip.delete.timeout)";
 
 /// The r-nacos variables that are not supported.
 pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
-    unsupported("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
-    unsupported(
+    unsupported_variable("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
+    unsupported_variable(
         "RNACOS_RUN_IN_DOCKER",
         "the defaults do not depend on where the server runs",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_RAFT_SNAPSHOT_LOG_SIZE",
         "the server truncates the log automatically, by size in bytes",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_ENABLE_NO_AUTH_CONSOLE",
         "RNACOS_ENABLE_CONSOLE_AUTH=false disables the console login, but only if RNACOS_SDK_HOST is a loopback \
          address",
     ),
-    unsupported("RNACOS_CONSOLE_LOGIN_ONE_HOUR_LIMIT", WRONG_PASSWORDS),
-    unsupported("RNACOS_CONSOLE_ENABLE_CAPTCHA", WRONG_PASSWORDS),
-    unsupported(
+    unsupported_variable("RNACOS_CONSOLE_LOGIN_ONE_HOUR_LIMIT", LOGIN_FAILURES_ADVICE),
+    unsupported_variable("RNACOS_CONSOLE_ENABLE_CAPTCHA", LOGIN_FAILURES_ADVICE),
+    unsupported_variable(
         "RNACOS_API_LOGIN_ONE_MINUTE_LIMIT",
         "only failed logins are limited, by RNACOS_LOGIN_FAILURES_PER_MINUTE",
     ),
-    unsupported("RNACOS_GMT_OFFSET_HOURS", "logs are in UTC"),
-    unsupported(
+    unsupported_variable("RNACOS_GMT_OFFSET_HOURS", "logs are in UTC"),
+    unsupported_variable(
         "RNACOS_METRICS_ENABLE_LOG",
         "metrics are not logged: scrape /metrics",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_METRICS_COLLECT_INTERVAL_SECOND",
         "the server collects metrics on each request to /metrics",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_METRICS_LOG_INTERVAL_SECOND",
         "metrics are not logged: scrape /metrics",
     ),
-    unsupported("RNACOS_NAMING_HEALTH_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS),
-    unsupported("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS),
-    unsupported(
+    unsupported_variable("RNACOS_NAMING_HEALTH_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS_ADVICE),
+    unsupported_variable("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS_ADVICE),
+    unsupported_variable(
         "RNACOS_NAMING_PERPETUAL_INSTANCE_PROBE_INTERVAL_SECOND",
         "the interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_NAMING_INSTANCE_METADATA_PERSISTENCE_ENABLE",
         "changes that operators make to instances are always stored",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_GRPC_DETECTION_TIMEOUT_SECOND",
         "a client that is idle for 20 s is probed and has 5 s to respond, as in Nacos",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_ENABLE_GRPC_DETECTION_LOG",
         "the server always logs closed connections, and counts them in /metrics",
     ),
-    unsupported(
+    unsupported_variable(
         "RNACOS_MCP_HTTP_TIMEOUT_SECOND",
         "the server lists MCP servers (docs/guides/ai-registry.md), but does not call their tools",
     ),

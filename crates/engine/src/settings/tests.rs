@@ -18,7 +18,7 @@ fn no_file(_: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// Reads settings from flags, the environment and the file `env01`, which `-e env01` names.
-fn invoke(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<Loaded, Mistakes> {
+fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<Loaded, Mistakes> {
     let mut flags = BTreeMap::new();
     let mut named = None;
     for pair in arguments.chunks(2) {
@@ -43,14 +43,14 @@ fn invoke(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<Load
 
 fn setting_errors(result: Result<Loaded, Mistakes>) -> Vec<Mistake> {
     match result {
-        Err(mistakes) => mistakes.0,
+        Err(errors) => errors.0,
         other => panic!("mistakes expected, got {other:?}"),
     }
 }
 
 #[test]
 fn defaults_match_documentation() {
-    let settings = invoke(&[], &[], "").unwrap().settings;
+    let settings = load_settings(&[], &[], "").unwrap().settings;
     assert_eq!(settings.network.http_address().to_string(), "0.0.0.0:8848");
     assert_eq!(settings.network.grpc_address().to_string(), "0.0.0.0:9848");
     assert!(settings.network.workers >= 1);
@@ -69,7 +69,7 @@ fn defaults_match_documentation() {
 #[test]
 fn connection_limit_scales_with_memory_unless_set() {
     let connections = |pairs: &[(&str, &str)]| {
-        let settings = invoke(&[], pairs, "").unwrap().settings;
+        let settings = load_settings(&[], pairs, "").unwrap().settings;
         settings.network.grpc_connections_max
     };
     assert_eq!(connections(&[("RNACOS_MEMORY", "512MiB")]), 16_384);
@@ -78,7 +78,7 @@ fn connection_limit_scales_with_memory_unless_set() {
     assert_eq!(connections(&both), 7);
     for wrong in ["24", "0", "much", "1.5GiB"] {
         assert_eq!(
-            setting_errors(invoke(&[], &[("RNACOS_MEMORY", wrong)], "")).len(),
+            setting_errors(load_settings(&[], &[("RNACOS_MEMORY", wrong)], "")).len(),
             1,
             "{wrong}"
         );
@@ -92,7 +92,7 @@ fn kubernetes_service_link_sets_no_port() {
         ("RNACOS_HTTP_SERVICE_PORT", "8848"),
         ("RNACOS_HTTP_PORT", "tcp://10.96.0.17:8848"),
     ];
-    let invocation = invoke(&[], &pairs, "").unwrap();
+    let invocation = load_settings(&[], &pairs, "").unwrap();
     assert_eq!(invocation.settings.network.http_port, 8848);
     let warnings = &invocation.warnings;
     assert!(
@@ -107,7 +107,7 @@ fn kubernetes_service_link_sets_no_port() {
 fn documented_three_node_example_is_valid() {
     let file = "RNACOS_HTTP_PORT=8849\nRNACOS_GRPC_PORT=9849\nRNACOS_RAFT_NODE_ADDR=127.0.0.1:9849\n\
                 RNACOS_CONFIG_DB_DIR=db02\nRNACOS_RAFT_NODE_ID=2\nRNACOS_RAFT_JOIN_ADDR=127.0.0.1:9848\n";
-    let settings = invoke(&["-e", "env01"], &[], file).unwrap().settings;
+    let settings = load_settings(&["-e", "env01"], &[], file).unwrap().settings;
     assert_eq!(
         (settings.network.http_port, settings.network.grpc_port),
         (8849, 9849)
@@ -121,7 +121,7 @@ fn documented_three_node_example_is_valid() {
 fn flag_wins_over_environment_over_file_over_default() {
     let file = "RNACOS_HTTP_PORT=1\nRNACOS_GRPC_PORT=11\nRNACOS_RAFT_NODE_ID=21\n";
     let env = [("RNACOS_HTTP_PORT", "2"), ("RNACOS_GRPC_PORT", "12")];
-    let settings = invoke(&["-e", "env01", "--http-port", "3"], &env, file)
+    let settings = load_settings(&["-e", "env01", "--http-port", "3"], &env, file)
         .unwrap()
         .settings;
     assert_eq!((settings.network.http_port, settings.network.grpc_port), (3, 12));
@@ -131,7 +131,7 @@ fn flag_wins_over_environment_over_file_over_default() {
 #[test]
 fn data_dir_overrides_config_db_dir_from_any_source() {
     let file = "RNACOS_DATA_DIR=a\n";
-    let settings = invoke(&["-e", "env01", "--config-db-dir", "b"], &[], file)
+    let settings = load_settings(&["-e", "env01", "--config-db-dir", "b"], &[], file)
         .unwrap()
         .settings;
     assert_eq!(settings.storage.dir, Path::new("a"));
@@ -139,7 +139,8 @@ fn data_dir_overrides_config_db_dir_from_any_source() {
 
 #[test]
 fn auto_init_follows_node_id_and_join_address() {
-    let auto_init = |pairs: &[(&str, &str)]| invoke(&[], pairs, "").unwrap().settings.cluster.auto_init;
+    let auto_init =
+        |pairs: &[(&str, &str)]| load_settings(&[], pairs, "").unwrap().settings.cluster.auto_init;
     assert!(auto_init(&[]));
     assert!(!auto_init(&[("RNACOS_RAFT_NODE_ID", "2")]));
     assert!(!auto_init(&[("RNACOS_RAFT_JOIN_ADDR", "h:1")]));
@@ -151,7 +152,7 @@ fn auto_init_follows_node_id_and_join_address() {
         ("RNACOS_RAFT_JOIN_ADDR", "h:1"),
         ("RNACOS_RAFT_AUTO_INIT", "true"),
     ];
-    let wrong = setting_errors(invoke(&[], &both, ""));
+    let wrong = setting_errors(load_settings(&[], &both, ""));
     assert_eq!(wrong.len(), 1);
     assert_eq!(wrong[0].name, "RNACOS_RAFT_AUTO_INIT");
 }
@@ -162,13 +163,13 @@ fn pod_name_sets_node_id_and_member_list_controls_bootstrap() {
         "RNACOS_RAFT_MEMBERS",
         "rnacos-0.rnacos:9848, rnacos-1.rnacos:9848",
     );
-    let settings = invoke(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-0"), pods], "");
+    let settings = load_settings(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-0"), pods], "");
     let cluster = settings.unwrap().settings.cluster;
     assert_eq!((cluster.node_id, cluster.auto_init), (1, false));
     assert_eq!(cluster.members, ["rnacos-0.rnacos:9848", "rnacos-1.rnacos:9848"]);
-    let wrong = setting_errors(invoke(&[], &[pods, ("RNACOS_RAFT_JOIN_ADDR", "h:1")], ""));
+    let wrong = setting_errors(load_settings(&[], &[pods, ("RNACOS_RAFT_JOIN_ADDR", "h:1")], ""));
     assert_eq!(wrong[0].name, "RNACOS_RAFT_MEMBERS");
-    let wrong = setting_errors(invoke(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-a")], ""));
+    let wrong = setting_errors(load_settings(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-a")], ""));
     assert_eq!(wrong[0].name, "RNACOS_RAFT_NODE_ID");
 }
 
@@ -180,8 +181,8 @@ fn all_errors_are_reported_with_name_value_and_expectation() {
         ("RNACOS_RAFT_NODE_ADDR", "nowhere"),
         ("RNACOS_CLUSTER_TOKEN", "short"),
     ];
-    let wrong = setting_errors(invoke(&["--config-max-content", "11MiB"], &env, ""));
-    let names: Vec<_> = wrong.iter().map(|mistake| mistake.name.as_str()).collect();
+    let wrong = setting_errors(load_settings(&["--config-max-content", "11MiB"], &env, ""));
+    let names: Vec<_> = wrong.iter().map(|error| error.name.as_str()).collect();
     let expected = [
         "RNACOS_HTTP_PORT",
         "RNACOS_RAFT_NODE_ID",
@@ -207,17 +208,17 @@ fn cluster_accepts_unicode_name_and_colour() {
         ("RNACOS_CLUSTER_NAME", name.as_str()),
         ("RNACOS_CLUSTER_COLOUR", "#1A7f37"),
     ];
-    let cluster = invoke(&[], &given, "").unwrap().settings.cluster;
+    let cluster = load_settings(&[], &given, "").unwrap().settings.cluster;
     assert_eq!(
         (cluster.name, cluster.colour),
         (Some(name.clone()), Some("#1A7f37".to_owned()))
     );
     for wrong in [format!("{name}x").as_str(), "a\tb"] {
-        let wrong = setting_errors(invoke(&[], &[("RNACOS_CLUSTER_NAME", wrong)], ""));
+        let wrong = setting_errors(load_settings(&[], &[("RNACOS_CLUSTER_NAME", wrong)], ""));
         assert!(wrong[0].expected.contains("at most 40 characters"), "{wrong:?}");
     }
     for wrong in ["1a7f37", "#1a7f3", "#1a7f377", "#1a7f3g", "red", "#éab7"] {
-        let wrong = setting_errors(invoke(&[], &[("RNACOS_CLUSTER_COLOUR", wrong)], ""));
+        let wrong = setting_errors(load_settings(&[], &[("RNACOS_CLUSTER_COLOUR", wrong)], ""));
         assert_eq!(wrong[0].expected, "expected a colour such as #1a7f37");
     }
 }
@@ -225,15 +226,15 @@ fn cluster_accepts_unicode_name_and_colour() {
 #[test]
 fn ports_must_be_consistent() {
     assert_eq!(
-        setting_errors(invoke(&["--http-port", "65000"], &[], ""))[0].name,
+        setting_errors(load_settings(&["--http-port", "65000"], &[], ""))[0].name,
         "RNACOS_HTTP_PORT"
     );
-    assert!(invoke(&["--http-port", "65000", "--grpc-port", "9000"], &[], "").is_ok());
+    assert!(load_settings(&["--http-port", "65000", "--grpc-port", "9000"], &[], "").is_ok());
     assert_eq!(
-        setting_errors(invoke(&["--http-port", "9", "--grpc-port", "9"], &[], ""))[0].name,
+        setting_errors(load_settings(&["--http-port", "9", "--grpc-port", "9"], &[], ""))[0].name,
         "RNACOS_GRPC_PORT"
     );
-    let free = invoke(&["--http-port", "0"], &[], "").unwrap().settings;
+    let free = load_settings(&["--http-port", "0"], &[], "").unwrap().settings;
     assert_eq!(free.network.grpc_port, 0);
 }
 
@@ -246,7 +247,7 @@ fn unknown_and_unsupported_names_warn() {
         ("PATH", "/bin"),
     ];
     let here = ["--sdk-host", "127.0.0.1"];
-    let warnings = invoke(&here, &env, "").unwrap().warnings;
+    let warnings = load_settings(&here, &env, "").unwrap().warnings;
     assert_eq!(
         warnings,
         [
@@ -262,7 +263,7 @@ fn unmatched_quote_is_reported() {
     let here = ["--sdk-host", "127.0.0.1"];
     let warnings = |value: &str| {
         let given = [("RNACOS_DATA_DIR", value)];
-        invoke(&here, &given, "").unwrap().warnings
+        load_settings(&here, &given, "").unwrap().warnings
     };
     for value in ["\"/data", "/data'", "\"/data'"] {
         let rest = "has an unmatched quote, which is treated as part of the value";
@@ -277,7 +278,7 @@ fn unmatched_quote_is_reported() {
 fn names_in_other_spellings_are_reported() {
     let here = ["--sdk-host", "127.0.0.1", "-e", "env01"];
     let file = "rnacos_http_port=1\nRNACOS-GRPC-PORT=2\nRNACO_DATA_DIR=x\nTZ=UTC\nPATH=/bin\n";
-    let invocation = invoke(&here, &[("rnacos.http.port", "1"), ("RUST_LOGS", "x")], file).unwrap();
+    let invocation = load_settings(&here, &[("rnacos.http.port", "1"), ("RUST_LOGS", "x")], file).unwrap();
     assert_eq!(invocation.settings.network.http_port, 8848);
     assert_eq!(
         invocation.warnings,
@@ -297,7 +298,7 @@ fn unsubstituted_variables_are_reported() {
         ("RNACOS_RAFT_NODE_ADDR", "$(POD_IP):9848"),
         ("RNACOS_CLUSTER_TOKEN", "a${b}c${d}"),
     ];
-    let warnings = invoke(&here, &env, "RNACOS_DATA_DIR=$HOME/db\n")
+    let warnings = load_settings(&here, &env, "RNACOS_DATA_DIR=$HOME/db\n")
         .unwrap()
         .warnings;
     assert_eq!(warnings.len(), 2, "{warnings:?}");
@@ -313,7 +314,7 @@ fn unsubstituted_variables_are_reported() {
 
 #[test]
 fn public_listener_warns_in_printed_settings() {
-    let printed = |arguments: &[&str]| invoke(arguments, &[], "").unwrap().printed;
+    let printed = |arguments: &[&str]| load_settings(arguments, &[], "").unwrap().printed;
     let open = printed(&[]);
     assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
     assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
@@ -338,7 +339,7 @@ fn node_address_defaults_to_listen_address() {
         ("::", "127.0.0.1:9848"),
         ("10.0.0.1", "10.0.0.1:9848"),
     ] {
-        let settings = invoke(&["--sdk-host", host], &[], "").unwrap().settings;
+        let settings = load_settings(&["--sdk-host", host], &[], "").unwrap().settings;
         assert_eq!(settings.cluster.node_address, address, "{host}");
     }
 }
@@ -349,23 +350,23 @@ fn keywords_are_case_insensitive() {
         ("RNACOS_LOG_FORMAT", "JSON"),
         ("RNACOS_CONFIG_DEFAULT_CONSISTENCY", "Linearizable"),
     ];
-    let settings = invoke(&[], &env, "").unwrap().settings;
+    let settings = load_settings(&[], &env, "").unwrap().settings;
     assert_eq!(settings.operation.log_format, LogFormat::Json);
     assert_eq!(settings.config.default_consistency, Consistency::Linearizable);
 }
 
 #[test]
 fn specified_file_must_exist_and_be_readable() {
-    let wrong = setting_errors(invoke(&["-e", "missing"], &[], ""));
+    let wrong = setting_errors(load_settings(&["-e", "missing"], &[], ""));
     assert_eq!(wrong[0].name, "missing");
-    let wrong = setting_errors(invoke(&["-e", "env01"], &[], "A=1\nnonsense\n"));
+    let wrong = setting_errors(load_settings(&["-e", "env01"], &[], "A=1\nnonsense\n"));
     assert_eq!(wrong[0].expected, "line 2: expected KEY=VALUE");
 }
 
 #[test]
 fn empty_values_count_as_unset() {
     let env = [("RNACOS_RAFT_JOIN_ADDR", ""), ("RNACOS_HTTP_PORT", " ")];
-    let settings = invoke(&[], &env, "").unwrap().settings;
+    let settings = load_settings(&[], &env, "").unwrap().settings;
     assert_eq!(settings.network.http_port, 8848);
     assert!(settings.cluster.auto_init);
 }
@@ -373,7 +374,7 @@ fn empty_values_count_as_unset() {
 #[test]
 fn printed_settings_show_source_and_mask_secrets() {
     let env = [("RNACOS_CLUSTER_TOKEN", "hunter2-hunter2")];
-    let invocation = invoke(&["--http-port", "1"], &env, "").unwrap();
+    let invocation = load_settings(&["--http-port", "1"], &env, "").unwrap();
     assert!(
         invocation.printed.contains("RNACOS_HTTP_PORT=1  # flag\n"),
         "{}",
@@ -398,7 +399,7 @@ fn printed_settings_show_source_and_mask_secrets() {
         ("RNACOS_OIDC_CLIENT_SECRET", "hunter2"),
         ("RNACOS_OIDC_REDIRECT_URL", "https://a/v3/auth/oidc/callback"),
     ];
-    let company = invoke(&[], &company, "").unwrap();
+    let company = load_settings(&[], &company, "").unwrap();
     assert!(!format!("{company:?}").contains("hunter2"));
     for setting in SETTINGS {
         assert!(
@@ -429,8 +430,8 @@ fn names_and_flags_are_unique_across_tables() {
 #[test]
 fn auth_settings_are_validated_together() {
     let names = |env: &[(&str, &str)]| {
-        let wrong = setting_errors(invoke(&[], env, ""));
-        wrong.into_iter().map(|mistake| mistake.name).collect::<Vec<_>>()
+        let wrong = setting_errors(load_settings(&[], env, ""));
+        wrong.into_iter().map(|error| error.name).collect::<Vec<_>>()
     };
     let published = [
         ("RNACOS_SERVER_IDENTITY_KEY", "ServerIdentity"),
@@ -446,7 +447,7 @@ fn auth_settings_are_validated_together() {
         names(&[("RNACOS_INIT_ADMIN_USERNAME", "ann")]),
         ["RNACOS_INIT_ADMIN_PASSWORD"]
     );
-    let access = |env: &[(&str, &str)]| invoke(&[], env, "").unwrap().settings.access;
+    let access = |env: &[(&str, &str)]| load_settings(&[], env, "").unwrap().settings.access;
     let open = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
     let elsewhere = access(&[open]);
     assert!(elsewhere.access && elsewhere.open_access_refused);
@@ -464,7 +465,7 @@ fn quotes_passed_by_docker_are_stripped() {
         ("RNACOS_CLUSTER_TOKEN", "\"a-secret\""),
         ("RNACOS_INIT_ADMIN_PASSWORD", "\"correct horse\""),
     ];
-    let settings = invoke(&[], &env, "").unwrap().settings;
+    let settings = load_settings(&[], &env, "").unwrap().settings;
     assert_eq!(settings.storage.dir, Path::new("/data"));
     assert_eq!(settings.network.http_port, 18848);
     assert_eq!(settings.cluster.join_address, None);
@@ -476,7 +477,7 @@ fn quotes_passed_by_docker_are_stripped() {
     );
     // In a file, inner quotes are intentional.
     let file = "RNACOS_CLUSTER_TOKEN='\"a-secret\"'\n";
-    let settings = invoke(&["-e", "env01"], &[], file).unwrap().settings;
+    let settings = load_settings(&["-e", "env01"], &[], file).unwrap().settings;
     assert!(settings.cluster.token.unwrap().forms().eq(["\"a-secret\""]));
 }
 
@@ -486,7 +487,7 @@ fn old_secret_in_environment_is_reported() {
     let warnings = |token: &str| {
         let env = [("RNACOS_CLUSTER_TOKEN", token), ("RNACOS_DATA_DIR", "b")];
         let here = ["--sdk-host", "127.0.0.1", "-e", "env01"];
-        invoke(&here, &env, file).unwrap().warnings
+        load_settings(&here, &env, file).unwrap().warnings
     };
     let found = warnings("the-old-one");
     assert_eq!(found.len(), 1, "{found:?}");

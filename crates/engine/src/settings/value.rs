@@ -20,7 +20,7 @@ impl Secret {
     }
 
     /// Adds the quoted form in which the secret was given, if there is one.
-    pub(super) fn with_quoted(self, quoted: Option<String>) -> Secret {
+    pub(super) fn with_quoted_form(self, quoted: Option<String>) -> Secret {
         Secret { quoted, ..self }
     }
 
@@ -47,28 +47,28 @@ impl std::fmt::Debug for Secret {
     }
 }
 
-pub(super) type Parsed<T> = Result<T, String>;
+pub(super) type ParseResult<T> = Result<T, String>;
 
-pub(super) fn text(value: &str) -> Parsed<String> {
+pub(super) fn parse_string(value: &str) -> ParseResult<String> {
     Ok(value.to_owned())
 }
 
 /// Maximum length of a cluster name in characters: the console shows it in the narrow menu.
-const TITLE_MAX: usize = 40;
+const CLUSTER_NAME_CHARS_MAX: usize = 40;
 
 /// Parses a display name.
-pub(super) fn title(value: &str) -> Parsed<String> {
-    let is_short = value.chars().nth(TITLE_MAX).is_none();
+pub(super) fn parse_display_name(value: &str) -> ParseResult<String> {
+    let is_short = value.chars().nth(CLUSTER_NAME_CHARS_MAX).is_none();
     if !is_short || value.chars().any(char::is_control) {
         return Err(format!(
-            "expected at most {TITLE_MAX} characters, without control characters"
+            "expected at most {CLUSTER_NAME_CHARS_MAX} characters, without control characters"
         ));
     }
     Ok(value.to_owned())
 }
 
 /// Parses a CSS colour with six hex digits.
-pub(super) fn colour(value: &str) -> Parsed<String> {
+pub(super) fn colour(value: &str) -> ParseResult<String> {
     let digits = value.strip_prefix('#').unwrap_or_default();
     if digits.len() != 6 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return Err("expected a colour such as #1a7f37".to_owned());
@@ -76,7 +76,7 @@ pub(super) fn colour(value: &str) -> Parsed<String> {
     Ok(value.to_owned())
 }
 
-pub(super) fn secret(value: &str) -> Parsed<Secret> {
+pub(super) fn secret(value: &str) -> ParseResult<Secret> {
     if value.len() < 8 {
         return Err("expected at least 8 characters".to_owned());
     }
@@ -84,7 +84,7 @@ pub(super) fn secret(value: &str) -> Parsed<Secret> {
 }
 
 /// Parses a proxy URL, which may contain a password.
-pub(super) fn proxy(value: &str) -> Parsed<Secret> {
+pub(super) fn proxy(value: &str) -> ParseResult<Secret> {
     let address = value
         .strip_prefix("http://")
         .map(|rest| rest.trim_end_matches('/'));
@@ -95,13 +95,13 @@ pub(super) fn proxy(value: &str) -> Parsed<Secret> {
     }
 }
 
-pub(super) fn port(value: &str) -> Parsed<u16> {
+pub(super) fn port(value: &str) -> ParseResult<u16> {
     value
         .parse()
         .map_err(|_| "expected a port (0 to 65535)".to_owned())
 }
 
-pub(super) fn positive(value: &str) -> Parsed<u64> {
+pub(super) fn parse_positive_integer(value: &str) -> ParseResult<u64> {
     value
         .parse()
         .ok()
@@ -109,11 +109,12 @@ pub(super) fn positive(value: &str) -> Parsed<u64> {
         .ok_or_else(|| "expected a positive integer".to_owned())
 }
 
-pub(super) fn count(value: &str) -> Parsed<usize> {
-    positive(value).and_then(|n| usize::try_from(n).map_err(|_| "the number is too large".to_owned()))
+pub(super) fn parse_count(value: &str) -> ParseResult<usize> {
+    parse_positive_integer(value)
+        .and_then(|n| usize::try_from(n).map_err(|_| "the number is too large".to_owned()))
 }
 
-pub(super) fn in_range(value: &str, least: u64, most: u64) -> Parsed<u64> {
+pub(super) fn parse_integer_in_range(value: &str, least: u64, most: u64) -> ParseResult<u64> {
     let expected = || format!("expected an integer from {least} to {most}");
     value
         .parse()
@@ -126,7 +127,7 @@ pub(super) fn in_range(value: &str, least: u64, most: u64) -> Parsed<u64> {
 ///
 /// # Errors
 /// The value is not a boolean.
-pub fn boolean(value: &str) -> Parsed<bool> {
+pub fn boolean(value: &str) -> ParseResult<bool> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "1" | "yes" | "on" => Ok(true),
         "false" | "0" | "no" | "off" => Ok(false),
@@ -134,7 +135,7 @@ pub fn boolean(value: &str) -> Parsed<bool> {
     }
 }
 
-pub(super) fn ip(value: &str) -> Parsed<IpAddr> {
+pub(super) fn ip(value: &str) -> ParseResult<IpAddr> {
     if value.eq_ignore_ascii_case("localhost") {
         return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
     }
@@ -160,7 +161,7 @@ pub fn host_port(value: &str) -> Result<String, String> {
 }
 
 /// Parses the `host:port` at which clients can reach the HTTP port.
-pub(super) fn client_address(value: &str) -> Parsed<String> {
+pub(super) fn client_address(value: &str) -> ParseResult<String> {
     let is_any = value
         .parse()
         .is_ok_and(|address: SocketAddr| address.ip().is_unspecified());
@@ -171,24 +172,24 @@ pub(super) fn client_address(value: &str) -> Parsed<String> {
 }
 
 /// Parses a comma-separated list of `host:port`.
-pub(super) fn addresses(value: &str) -> Parsed<Vec<String>> {
+pub(super) fn addresses(value: &str) -> ParseResult<Vec<String>> {
     value.split(',').map(|one| host_port(one.trim())).collect()
 }
 
 /// Parses a positive number, or the name of a StatefulSet pod: `rnacos-0` is node 1.
-pub(super) fn node_id(value: &str) -> Parsed<u64> {
+pub(super) fn node_id(value: &str) -> ParseResult<u64> {
     match value.rsplit_once('-') {
         Some((name, ordinal)) if !name.is_empty() => {
             let ordinal: Option<u64> = ordinal.parse().ok();
             let id = ordinal.and_then(|ordinal| ordinal.checked_add(1));
             id.ok_or_else(|| "expected a positive integer, or a name that ends in -NUMBER".to_owned())
         }
-        _ => positive(value),
+        _ => parse_positive_integer(value),
     }
 }
 
 /// Parses a size with an optional unit: `536870912`, `512MiB`, `512M`, `1g`. Units are powers of 1024.
-pub(super) fn bytes(value: &str) -> Parsed<u64> {
+pub(super) fn parse_byte_size(value: &str) -> ParseResult<u64> {
     let expected = || "expected a number of bytes with an optional unit (KiB, MiB or GiB)".to_owned();
     let digits = value.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = value.get(digits.len()..).unwrap_or_default().to_ascii_lowercase();
@@ -223,7 +224,7 @@ pub fn interval(value: &str) -> Result<std::time::Duration, String> {
 }
 
 /// Parses a comma-separated list of origins, as browsers send them.
-pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
+pub(super) fn origins(value: &str) -> ParseResult<Vec<String>> {
     let origin = |text: &str| {
         let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
         let (_, host) = text.split_once("://")?;
@@ -236,7 +237,7 @@ pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
 }
 
 /// Parses a comma-separated list of host names.
-pub(super) fn host_names(value: &str) -> Parsed<Vec<String>> {
+pub(super) fn host_names(value: &str) -> ParseResult<Vec<String>> {
     let name = |text: &str| {
         let text = text.trim().to_ascii_lowercase();
         (!text.is_empty() && !text.contains([':', '/', '*', ' '])).then_some(text)
@@ -246,14 +247,14 @@ pub(super) fn host_names(value: &str) -> Parsed<Vec<String>> {
 }
 
 /// Parses a comma-separated list of networks.
-pub(super) fn networks(value: &str) -> Parsed<Vec<Subnet>> {
+pub(super) fn networks(value: &str) -> ParseResult<Vec<Subnet>> {
     let each = value.split(',').map(|text| text.trim().parse::<Subnet>());
     each.collect::<Result<_, _>>()
         .map_err(|_| "expected a comma-separated list of CIDR ranges such as 127.0.0.0/8".to_owned())
 }
 
 /// Parses a comma-separated list of ports and port ranges.
-pub(super) fn port_ranges(value: &str) -> Parsed<Vec<RangeInclusive<u16>>> {
+pub(super) fn port_ranges(value: &str) -> ParseResult<Vec<RangeInclusive<u16>>> {
     let range = |text: &str| {
         let (first, last) = text.split_once('-').unwrap_or((text, text));
         let range = first.trim().parse().ok()?..=last.trim().parse().ok()?;
@@ -268,16 +269,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_with_units() {
-        assert_eq!(bytes("536870912"), Ok(512 << 20));
-        assert_eq!(bytes("512MiB"), Ok(512 << 20));
-        assert_eq!(bytes("512 m"), Ok(512 << 20));
-        assert_eq!(bytes("1g"), Ok(1 << 30));
-        assert!(bytes("x").is_err());
-        assert!(bytes("").is_err());
-        assert!(bytes("-1").is_err());
-        assert!(bytes("99999999999999g").is_err());
-        assert!(bytes("1.5g").is_err());
+    fn byte_sizes_with_units_are_parsed() {
+        assert_eq!(parse_byte_size("536870912"), Ok(512 << 20));
+        assert_eq!(parse_byte_size("512MiB"), Ok(512 << 20));
+        assert_eq!(parse_byte_size("512 m"), Ok(512 << 20));
+        assert_eq!(parse_byte_size("1g"), Ok(1 << 30));
+        assert!(parse_byte_size("x").is_err());
+        assert!(parse_byte_size("").is_err());
+        assert!(parse_byte_size("-1").is_err());
+        assert!(parse_byte_size("99999999999999g").is_err());
+        assert!(parse_byte_size("1.5g").is_err());
     }
 
     #[test]
@@ -301,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_and_networks() {
+    fn port_ranges_and_networks_are_parsed() {
         assert_eq!(port_ranges("80, 8000-8999"), Ok(vec![80..=80, 8_000..=8_999]));
         for bad in ["", "0", "80-", "90-80", "65536", "a", "1-2-3", "80,"] {
             assert!(port_ranges(bad).is_err(), "{bad}");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::OnceCell;
 
-use super::{LARGE_BYTES, SharedJson, run_cpu_bound};
+use super::{SHARED_JSON_BYTES_MIN, SharedJson, run_cpu_bound};
 
 /// Above this total size, the cached strings that no client is receiving are evicted. The others must stay: otherwise
 /// each slow reader could have its own copy.
@@ -43,14 +43,14 @@ impl JsonStringCache {
     ///
     /// # Cancel safety
     /// If the future is dropped, the next reader does the work.
-    pub async fn json(&self, text: &Bytes) -> Option<SharedJson> {
-        if text.len() < LARGE_BYTES {
+    pub async fn get_or_encode(&self, text: &Bytes) -> Option<SharedJson> {
+        if text.len() < SHARED_JSON_BYTES_MIN {
             return None;
         }
         let json = self.lock().find(text);
         let encode = async || {
             let text = text.clone();
-            run_cpu_bound(text.len(), move || encoded(&text)).await
+            run_cpu_bound(text.len(), move || encode_json_string(&text)).await
         };
         json.get_or_init(encode).await.clone()
     }
@@ -106,7 +106,7 @@ impl CachedStrings {
     }
 }
 
-fn encoded(text: &[u8]) -> Option<SharedJson> {
+fn encode_json_string(text: &[u8]) -> Option<SharedJson> {
     let mut json = Vec::with_capacity(text.len() + text.len() / 8);
     serde_json::to_writer(&mut json, std::str::from_utf8(text).ok()?).ok()?;
     json.shrink_to_fit();
@@ -118,38 +118,47 @@ fn encoded(text: &[u8]) -> Option<SharedJson> {
 mod tests {
     use super::*;
 
-    fn text(bytes: usize) -> Bytes {
+    fn string_of_size(bytes: usize) -> Bytes {
         "a\"\n\u{e4}".repeat(bytes / 5 + 1).into()
     }
 
-    async fn sent(texts: &JsonStringCache, text: &Bytes) -> Bytes {
-        let json = texts.json(text).await.expect("a large text");
+    async fn encoded_bytes(texts: &JsonStringCache, text: &Bytes) -> Bytes {
+        let json = texts.get_or_encode(text).await.expect("a large text");
         json.shared_prefix().expect("it is shared").clone()
     }
 
     #[tokio::test]
     async fn concurrent_readers_share_one_encoding() {
-        let (texts, long) = (JsonStringCache::default(), text(1 << 20));
-        let (first, second) = tokio::join!(sent(&texts, &long), sent(&texts, &long));
+        let (texts, long) = (JsonStringCache::default(), string_of_size(1 << 20));
+        let (first, second) = tokio::join!(encoded_bytes(&texts, &long), encoded_bytes(&texts, &long));
         assert_eq!(first.as_ptr(), second.as_ptr());
         let read: String = serde_json::from_slice(&first).expect("a JSON string");
         assert!(read.as_bytes() == long);
-        assert!(texts.json(&text(100)).await.is_none());
-        assert!(texts.json(&vec![0xff; LARGE_BYTES].into()).await.is_none());
+        assert!(texts.get_or_encode(&string_of_size(100)).await.is_none());
+        assert!(
+            texts
+                .get_or_encode(&vec![0xff; SHARED_JSON_BYTES_MIN].into())
+                .await
+                .is_none()
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn string_stays_cached_while_in_use() {
-        let (texts, slow, quick) = (JsonStringCache::default(), text(LARGE_BYTES), text(LARGE_BYTES));
-        let under_way = sent(&texts, &slow).await;
-        drop(sent(&texts, &quick).await);
+        let (texts, slow, quick) = (
+            JsonStringCache::default(),
+            string_of_size(SHARED_JSON_BYTES_MIN),
+            string_of_size(SHARED_JSON_BYTES_MIN),
+        );
+        let under_way = encoded_bytes(&texts, &slow).await;
+        drop(encoded_bytes(&texts, &quick).await);
         let kept_after_sweeps = async |sweeps: u32| {
             let time = SWEEP_INTERVAL * sweeps + SWEEP_INTERVAL / 2;
             assert!(tokio::time::timeout(time, texts.sweep()).await.is_err());
             texts.lock().texts.len()
         };
         assert_eq!((kept_after_sweeps(1).await, kept_after_sweeps(5).await), (2, 1));
-        assert_eq!(sent(&texts, &slow).await.as_ptr(), under_way.as_ptr());
+        assert_eq!(encoded_bytes(&texts, &slow).await.as_ptr(), under_way.as_ptr());
         drop(under_way);
         assert_eq!(kept_after_sweeps(2).await, 0);
     }
@@ -157,7 +166,7 @@ mod tests {
     #[test]
     fn unused_strings_are_bounded() {
         let mut kept = CachedStrings::default();
-        let awaited = kept.find(&text(LARGE_BYTES));
+        let awaited = kept.find(&string_of_size(SHARED_JSON_BYTES_MIN));
         for _ in 0..20 {
             kept.find(&vec![0; 10 << 20].into());
             assert!(kept.bytes <= CACHE_BYTES_MAX);

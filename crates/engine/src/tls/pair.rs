@@ -15,7 +15,7 @@ use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{self, RootCertStore};
 use x509_cert::der::Decode;
 
-use super::saved_copies::Content;
+use super::saved_copies::NamedFileContent;
 use crate::clock::Validity;
 
 /// Maximum size of a file. A complete system CA bundle is about 250 KiB.
@@ -68,7 +68,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    fn of(der: &CertificateDer<'_>) -> Certificate {
+    fn from_der(der: &CertificateDer<'_>) -> Certificate {
         let Ok(decoded) = x509_cert::Certificate::from_der(der) else {
             return Certificate {
                 subject: String::new(),
@@ -95,7 +95,7 @@ pub struct CertificateKeyPair {
     /// The certificates, beginning with the server's own.
     pub certificates: Vec<Certificate>,
     /// The contents of both files, saved for the next start.
-    pub(super) contents: [Content; 2],
+    pub(super) contents: [NamedFileContent; 2],
 }
 
 impl CertificateKeyPair {
@@ -108,11 +108,11 @@ impl CertificateKeyPair {
     }
 
     /// Decodes the contents of both files. The file names are used in errors.
-    pub(super) fn decode(contents: [Content; 2]) -> Result<CertificateKeyPair, TlsError> {
+    pub(super) fn decode(contents: [NamedFileContent; 2]) -> Result<CertificateKeyPair, TlsError> {
         let [(chain, chain_pem), (key, key_pem)] = &contents;
         let ders = certificates(chain, chain_pem)?;
         let der = private_key(key, key_pem)?;
-        let shown = ders.iter().map(Certificate::of).collect();
+        let shown = ders.iter().map(Certificate::from_der).collect();
         let unusable = |error: rustls::Error| match error {
             rustls::Error::InconsistentKeys(_) => TlsError::Mismatch {
                 certificates: chain.to_owned(),
@@ -149,7 +149,7 @@ pub struct ClientCaBundle {
     /// The CA certificates.
     pub certificates: Vec<Certificate>,
     /// The contents of the file, saved for the next start.
-    pub(super) contents: Content,
+    pub(super) contents: NamedFileContent,
 }
 
 impl ClientCaBundle {
@@ -162,10 +162,10 @@ impl ClientCaBundle {
     }
 
     /// Decodes the contents of the file. The file name is used in errors.
-    pub(super) fn decode(contents: Content) -> Result<ClientCaBundle, TlsError> {
+    pub(super) fn decode(contents: NamedFileContent) -> Result<ClientCaBundle, TlsError> {
         let (file, pem) = &contents;
         let ders = certificates(file, pem)?;
-        let shown = ders.iter().map(Certificate::of).collect();
+        let shown = ders.iter().map(Certificate::from_der).collect();
         let unusable =
             |why: String| invalid_content(file, format!("contains no valid CA certificate: {why}"));
         let mut roots = RootCertStore::empty();
@@ -182,7 +182,7 @@ impl ClientCaBundle {
     }
 }
 
-fn read(path: &Path) -> Result<Content, TlsError> {
+fn read(path: &Path) -> Result<NamedFileContent, TlsError> {
     let read = || {
         let mut bytes = Vec::new();
         File::open(path)?

@@ -173,7 +173,7 @@ pub(super) struct AnyClientCertificate(Arc<dyn ClientCertVerifier>);
 
 impl AnyClientCertificate {
     /// Creates the verifier. `clients` is the verifier for client certificates.
-    pub(super) fn wrapping(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
+    pub(super) fn from_client_verifier(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
         AnyClientCertificate(clients)
     }
 }

@@ -26,12 +26,12 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 const CHECKS_PER_REPEATED_LOG: u32 = 24 * 3_600 / CHECK_INTERVAL.as_secs() as u32;
 
 /// Loads the value from the files. The error says what is wrong with which file.
-type Read<T> = dyn Fn() -> Result<T, String> + Send + Sync;
+type LoadValueFn<T> = dyn Fn() -> Result<T, String> + Send + Sync;
 
 /// A value that is reloaded when its files change; see the module documentation.
 pub struct Reloadable<T> {
     files: Vec<PathBuf>,
-    read: Box<Read<T>>,
+    read: Box<LoadValueFn<T>>,
     current: ArcSwap<T>,
     /// State of the files before they were first read.
     stamps: Vec<Option<FileStamp>>,
@@ -48,19 +48,19 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         files: Vec<PathBuf>,
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<Reloadable<T>, E> {
-        Reloadable::load_or(files, read, |_| None)
+        Reloadable::load_with_fallback(files, read, |_| None)
     }
 
     /// Like [`Reloadable::load`]. If the files are invalid, `earlier` can supply a previously loaded value.
     ///
     /// # Errors
     /// The files are invalid, and there is no earlier value.
-    pub fn load_or<E: fmt::Display>(
+    pub fn load_with_fallback<E: fmt::Display>(
         files: Vec<PathBuf>,
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
         earlier: impl FnOnce(&E) -> Option<T>,
     ) -> Result<Reloadable<T>, E> {
-        let stamps = files.iter().map(|file| FileStamp::of(file)).collect();
+        let stamps = files.iter().map(|file| FileStamp::from_path(file)).collect();
         let (first, failure) = match read() {
             Ok(first) => (first, None),
             Err(error) => match earlier(&error) {
@@ -166,7 +166,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
     }
 
     async fn read_stamps(self: Arc<Reloadable<T>>) -> Vec<Option<FileStamp>> {
-        let stamps = move || self.files.iter().map(|file| FileStamp::of(file)).collect();
+        let stamps = move || self.files.iter().map(|file| FileStamp::from_path(file)).collect();
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
 }
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     /// Loads a file that contains a number.
-    fn number(file: &Path) -> Arc<Reloadable<u32>> {
+    fn load_number_file(file: &Path) -> Arc<Reloadable<u32>> {
         let path = file.to_owned();
         let read = move || {
             let text = std::fs::read_to_string(&path).map_err(|error| error.to_string())?;
@@ -204,10 +204,10 @@ mod tests {
 
     #[test]
     fn invalid_file_keeps_previous_value_until_fixed() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let file = folder.path().join("number");
+        let dir = tempfile::tempdir().expect("a folder");
+        let file = dir.path().join("number");
         std::fs::write(&file, "1").expect("a file");
-        let value = number(&file);
+        let value = load_number_file(&file);
         for unusable in ["", "x"] {
             std::fs::write(&file, unusable).expect("a file");
             assert!(value.reload().is_err());
@@ -224,10 +224,10 @@ mod tests {
 
     #[test]
     fn replaced_file_with_same_size_and_mtime_is_detected() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let [file, other] = ["one", "other"].map(|name| folder.path().join(name));
+        let dir = tempfile::tempdir().expect("a folder");
+        let [file, other] = ["one", "other"].map(|name| dir.path().join(name));
         std::fs::write(&file, "1").expect("a file");
-        let before = FileStamp::of(&file);
+        let before = FileStamp::from_path(&file);
         let modified = std::fs::metadata(&file)
             .and_then(|about| about.modified())
             .expect("a time");
@@ -235,19 +235,19 @@ mod tests {
         let replaced = std::fs::File::options().write(true).open(&other).expect("a file");
         replaced.set_modified(modified).expect("the same time");
         std::fs::rename(&other, &file).expect("the file is replaced");
-        assert_ne!(before, FileStamp::of(&file));
+        assert_ne!(before, FileStamp::from_path(&file));
     }
 
     #[tokio::test(start_paused = true)]
     async fn changed_file_is_reloaded_automatically() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let file = folder.path().join("number");
+        let dir = tempfile::tempdir().expect("a folder");
+        let file = dir.path().join("number");
         std::fs::write(&file, "1").expect("a file");
-        let value = number(&file);
-        let (told, mut news) = tokio::sync::watch::channel(());
+        let value = load_number_file(&file);
+        let (reported, mut news) = tokio::sync::watch::channel(());
         let following = value
             .clone()
-            .watch_files("the number", move || told.send_replace(()));
+            .watch_files("the number", move || reported.send_replace(()));
         let follower = tokio::task::spawn(following);
         tokio::time::sleep(CHECK_INTERVAL).await;
         std::fs::write(&file, "x").expect("a file");

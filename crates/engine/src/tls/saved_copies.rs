@@ -21,11 +21,11 @@ use tracing::warn;
 const COPY_HEADER: &[u8] = b"rnacos certificate 1";
 
 /// Contents of a file, with its name.
-pub(super) type Content = (PathBuf, Vec<u8>);
+pub(super) type NamedFileContent = (PathBuf, Vec<u8>);
 
 /// Saves a copy that only the server's user can read. A failure is only logged, since it merely loses the fallback for
 /// the next start.
-pub(super) fn store(copy: &Path, contents: &[Content]) {
+pub(super) fn store(copy: &Path, contents: &[NamedFileContent]) {
     let encoded = encode(contents);
     if std::fs::read(copy).is_ok_and(|present| present == encoded) {
         return;
@@ -39,7 +39,7 @@ pub(super) fn store(copy: &Path, contents: &[Content]) {
 }
 
 /// Loads the last valid contents of these files.
-pub(super) fn load(copy: &Path, files: &[PathBuf]) -> Option<Vec<Content>> {
+pub(super) fn load(copy: &Path, files: &[PathBuf]) -> Option<Vec<NamedFileContent>> {
     let contents = decode(&std::fs::read(copy).ok()?)?;
     let is_same = contents.iter().map(|(file, _)| file).eq(files);
     is_same.then_some(contents)
@@ -58,13 +58,13 @@ pub(super) fn delete(copy: &Path) {
 }
 
 fn replace(copy: &Path, bytes: &[u8]) -> io::Result<()> {
-    crate::atomic_file::replace(copy, storage::platform::private_file(), |file| {
+    crate::atomic_file::replace(copy, storage::platform::private_file_options(), |file| {
         file.write_all(bytes)?;
         file.sync_all()
     })
 }
 
-fn encode(contents: &[Content]) -> Vec<u8> {
+fn encode(contents: &[NamedFileContent]) -> Vec<u8> {
     let mut bytes = [COPY_HEADER, b"\n"].concat();
     for (file, content) in contents {
         bytes.extend_from_slice(format!("{} ", content.len()).as_bytes());
@@ -78,7 +78,7 @@ fn encode(contents: &[Content]) -> Vec<u8> {
     bytes
 }
 
-fn decode(bytes: &[u8]) -> Option<Vec<Content>> {
+fn decode(bytes: &[u8]) -> Option<Vec<NamedFileContent>> {
     let (head, mut rest) = split_at_byte(bytes, b'\n')?;
     let mut files = Vec::new();
     loop {
@@ -111,7 +111,7 @@ mod tests {
 
     use super::*;
 
-    fn contents() -> Vec<Content> {
+    fn contents() -> Vec<NamedFileContent> {
         vec![
             ("a b.crt".into(), b"one\n\ntwo\n".to_vec()),
             ("empty".into(), vec![]),
@@ -120,9 +120,9 @@ mod tests {
     }
 
     #[test]
-    fn copy_is_private_and_bound_to_its_files() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let copy = folder.path().join("copy");
+    fn saved_copy_is_owner_only_and_tied_to_source_paths() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let copy = dir.path().join("copy");
         store(&copy, &contents());
         let mode = std::fs::metadata(&copy).expect("a copy").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn corrupt_copy_is_ignored() {
+    fn corrupt_saved_copy_is_ignored() {
         let whole = encode(&contents());
         assert_eq!(decode(&whole), Some(contents()));
         for end in 0..whole.len() {

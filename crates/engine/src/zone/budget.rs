@@ -22,23 +22,23 @@ const QUERY_RATE: Rate = Rate {
 };
 /// Number of budgets of each kind. Addresses are mapped to them by a secret hash, so that spoofed addresses take no
 /// memory.
-const BUDGETS: usize = 4_096;
+const BUDGET_BUCKET_COUNT: usize = 4_096;
 
 /// The budgets of all addresses.
 #[derive(Debug, Default)]
-pub struct Budgets {
+pub struct AddressRateLimits {
     bytes: TokenBuckets,
     questions: TokenBuckets,
 }
 
-impl Budgets {
+impl AddressRateLimits {
     /// Returns whether an overloaded node answers this query, and charges it if so.
-    pub fn admit_under_pressure(&mut self, now_ms: u64, asker: IpAddr) -> bool {
+    pub fn admit_query_under_overload(&mut self, now_ms: u64, asker: IpAddr) -> bool {
         self.questions.take(QUERY_RATE, now_ms, asker, 1)
     }
 
     /// Returns whether a response may be sent, and charges it if so.
-    pub(super) fn spend(
+    pub(super) fn try_charge_response(
         &mut self,
         now_ms: u64,
         asker: IpAddr,
@@ -69,7 +69,7 @@ impl Default for TokenBuckets {
     fn default() -> TokenBuckets {
         TokenBuckets {
             hashing: RandomState::new(),
-            full_at: vec![0; BUDGETS].into(),
+            full_at: vec![0; BUDGET_BUCKET_COUNT].into(),
         }
     }
 }
@@ -81,7 +81,7 @@ impl TokenBuckets {
             IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
             address => address,
         };
-        let place = self.hashing.hash_one(asker) as usize % BUDGETS;
+        let place = self.hashing.hash_one(asker) as usize % BUDGET_BUCKET_COUNT;
         let Some(full_at) = self.full_at.get_mut(place) else {
             return false;
         };

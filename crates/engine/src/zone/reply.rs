@@ -18,7 +18,7 @@ pub(super) const RECORD_BYTES: usize = 12;
 /// Size of an OPT record without options.
 const OPT_BYTES: usize = 11;
 /// A compression pointer can only refer to names that begin below this offset.
-pub(super) const POINTER_END: usize = 0x4000;
+pub(super) const POINTER_OFFSET_LIMIT: usize = 0x4000;
 /// How long resolvers may cache that a name or a record does not exist, in seconds (RFC 2308, 5).
 const NEGATIVE_TTL_S: u32 = 1;
 /// Serial, refresh, retry and expire of the SOA record. Only secondary servers read them, and this zone cannot be
@@ -109,30 +109,30 @@ impl<'a> Reply<'a> {
 
     pub(super) fn answer_address(&mut self, address: IpAddr, ttl_s: u32) {
         self.header.counts.answers += 1;
-        self.pointer(HEADER_BYTES);
-        self.address(address, ttl_s);
+        self.write_name_pointer(HEADER_BYTES);
+        self.write_address_record(address, ttl_s);
     }
 
     /// Writes an SRV record, and returns the offset of its target. Targets are never compressed (RFC 2782).
     pub(super) fn answer_srv(&mut self, zone: &Zone, host: &Host, port: u16, weight: u16) -> usize {
         self.header.counts.answers += 1;
-        self.pointer(HEADER_BYTES);
-        self.fields(RecordType::SRV, zone.ttl_s, 6 + host_bytes(zone, host));
+        self.write_name_pointer(HEADER_BYTES);
+        self.write_record_fields(RecordType::SRV, zone.ttl_s, 6 + host_bytes(zone, host));
         let priority = 1;
         for number in [priority, weight, port] {
             self.bytes.extend(number.to_be_bytes());
         }
         let target_at = self.offset();
-        self.host(zone, host);
+        self.write_host_name(zone, host);
         target_at
     }
 
     pub(super) fn answer_ns(&mut self, zone: &Zone) {
         self.header.counts.answers += 1;
-        self.pointer(HEADER_BYTES);
-        self.fields(RecordType::NS, zone.ttl_s, host_bytes(zone, &zone.server));
+        self.write_name_pointer(HEADER_BYTES);
+        self.write_record_fields(RecordType::NS, zone.ttl_s, host_bytes(zone, &zone.server));
         let target_at = self.offset();
-        self.host(zone, &zone.server);
+        self.write_host_name(zone, &zone.server);
         if let Host::Address(address) = zone.server {
             self.add_address(Some(target_at), address, zone.ttl_s);
         }
@@ -140,7 +140,7 @@ impl<'a> Reply<'a> {
 
     pub(super) fn answer_soa(&mut self) {
         self.header.counts.answers += 1;
-        self.soa();
+        self.write_soa_record();
     }
 
     /// Writes the address of a target into the additional section. Its name is a pointer to `name_at`, or is written
@@ -148,17 +148,17 @@ impl<'a> Reply<'a> {
     pub(super) fn add_address(&mut self, name_at: Option<usize>, address: IpAddr, ttl_s: u32) {
         self.header.counts.additionals += 1;
         if name_at.is_none() {
-            self.address_labels(address);
+            self.write_address_labels(address);
         }
-        self.pointer(name_at.unwrap_or(self.zone_at));
-        self.address(address, ttl_s);
+        self.write_name_pointer(name_at.unwrap_or(self.zone_at));
+        self.write_address_record(address, ttl_s);
     }
 
     /// Writes a negative response: the name, or a record of this type, does not exist.
     pub(super) fn write_negative(&mut self, code: ResponseCode) -> Outcome {
         self.header.metadata.response_code = code;
         self.header.counts.authorities += 1;
-        self.soa();
+        self.write_soa_record();
         match code {
             ResponseCode::NXDomain => Outcome::Unknown,
             _ => Outcome::Empty,
@@ -212,57 +212,57 @@ impl<'a> Reply<'a> {
         assert!(written.is_ok(), "space for the header is reserved");
     }
 
-    fn soa(&mut self) {
+    fn write_soa_record(&mut self) {
         const MAILBOX: &[u8] = b"hostmaster";
-        self.pointer(self.zone_at);
-        self.fields(RecordType::SOA, NEGATIVE_TTL_S, 2 + 1 + MAILBOX.len() + 2 + 5 * 4);
-        self.pointer(self.zone_at);
+        self.write_name_pointer(self.zone_at);
+        self.write_record_fields(RecordType::SOA, NEGATIVE_TTL_S, 2 + 1 + MAILBOX.len() + 2 + 5 * 4);
+        self.write_name_pointer(self.zone_at);
         push_label(self.bytes, MAILBOX);
-        self.pointer(self.zone_at);
+        self.write_name_pointer(self.zone_at);
         for number in SOA_TIMES.into_iter().chain([NEGATIVE_TTL_S]) {
             self.bytes.extend(number.to_be_bytes());
         }
     }
 
     /// Writes an A or AAAA record after its name.
-    fn address(&mut self, address: IpAddr, ttl_s: u32) {
+    fn write_address_record(&mut self, address: IpAddr, ttl_s: u32) {
         match address {
             IpAddr::V4(address) => {
-                self.fields(RecordType::A, ttl_s, 4);
+                self.write_record_fields(RecordType::A, ttl_s, 4);
                 self.bytes.extend(address.octets());
             }
             IpAddr::V6(address) => {
-                self.fields(RecordType::AAAA, ttl_s, 16);
+                self.write_record_fields(RecordType::AAAA, ttl_s, 16);
                 self.bytes.extend(address.octets());
             }
         }
     }
 
     /// Writes the fields between the name and the data of a record.
-    fn fields(&mut self, kind: RecordType, ttl_s: u32, data_bytes: usize) {
+    fn write_record_fields(&mut self, kind: RecordType, ttl_s: u32, data_bytes: usize) {
         self.bytes.extend(u16::from(kind).to_be_bytes());
         self.bytes.extend(u16::from(DNSClass::IN).to_be_bytes());
         self.bytes.extend(ttl_s.to_be_bytes());
         self.bytes.extend((data_bytes as u16).to_be_bytes());
     }
 
-    fn host(&mut self, zone: &Zone, host: &Host) {
+    fn write_host_name(&mut self, zone: &Zone, host: &Host) {
         match host {
             Host::Address(address) => {
-                self.address_labels(*address);
+                self.write_address_labels(*address);
                 self.bytes.extend_from_slice(&zone.name);
             }
             Host::Name(name) => push_name(self.bytes, name.split('.').map(str::as_bytes)),
         }
     }
 
-    fn address_labels(&mut self, address: IpAddr) {
-        push_label(self.bytes, AddressLabel::of(address).as_bytes());
-        push_label(self.bytes, dns::ADDRESSES.as_bytes());
+    fn write_address_labels(&mut self, address: IpAddr) {
+        push_label(self.bytes, AddressLabel::from_ip(address).as_bytes());
+        push_label(self.bytes, dns::ADDRESS_PARENT_LABEL.as_bytes());
     }
 
-    fn pointer(&mut self, offset: usize) {
-        assert!(offset < POINTER_END, "a pointer has 14 bits");
+    fn write_name_pointer(&mut self, offset: usize) {
+        assert!(offset < POINTER_OFFSET_LIMIT, "a pointer has 14 bits");
         self.bytes.extend((0xC000 | offset as u16).to_be_bytes());
     }
 }
@@ -282,7 +282,7 @@ pub(super) fn address_labels_bytes(address: IpAddr) -> usize {
         IpAddr::V4(address) => address.octets().into_iter().map(digits).sum::<usize>() + 3,
         IpAddr::V6(_) => 32,
     };
-    1 + label + 1 + dns::ADDRESSES.len()
+    1 + label + 1 + dns::ADDRESS_PARENT_LABEL.len()
 }
 
 /// Writes a complete name without compression.

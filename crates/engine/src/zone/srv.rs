@@ -9,12 +9,12 @@ use std::net::IpAddr;
 use rand::seq::SliceRandom as _;
 
 use super::Zone;
-use super::reply::{POINTER_END, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
-use domain::naming::{Host, SrvTarget, ring_order_for};
+use super::reply::{POINTER_OFFSET_LIMIT, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
+use domain::naming::{Host, SrvTarget, ring_indexes_for_client};
 
 /// Buffers that are reused for each response. They are bounded by the message size.
 #[derive(Debug, Default)]
-pub(super) struct Scratch {
+pub(super) struct SrvSelectionBuffers {
     chosen: Vec<SelectedRecord>,
     /// Addresses of the chosen records. Several instances may share one, and it is written once.
     addresses: HashSet<IpAddr>,
@@ -30,7 +30,7 @@ struct SelectedRecord {
     target_at: Option<usize>,
 }
 
-impl Scratch {
+impl SrvSelectionBuffers {
     /// Writes as many records as fit. Returns whether all were written.
     pub(super) fn write(
         &mut self,
@@ -39,7 +39,7 @@ impl Scratch {
         asker: IpAddr,
         reply: &mut Reply<'_>,
     ) -> bool {
-        let near = self.choose(zone, targets, asker, reply);
+        let near = self.select_records(zone, targets, asker, reply);
         // The records within pointer range stay in front. Otherwise the size of the message would depend on the order.
         let (front, back) = self.chosen.split_at_mut(near);
         front.shuffle(&mut rand::rng());
@@ -59,15 +59,21 @@ impl Scratch {
     }
 
     /// Fills `chosen`. Returns the number of leading records that end within pointer range.
-    fn choose(&mut self, zone: &Zone, targets: &[SrvTarget], asker: IpAddr, reply: &Reply<'_>) -> usize {
+    fn select_records(
+        &mut self,
+        zone: &Zone,
+        targets: &[SrvTarget],
+        asker: IpAddr,
+        reply: &Reply<'_>,
+    ) -> usize {
         self.chosen.clear();
         self.addresses.clear();
         let (mut room_bytes, mut end, mut near) = (reply.remaining_bytes(), reply.offset(), 0);
-        for place in ring_order_for(asker, targets) {
+        for place in ring_indexes_for_client(asker, targets) {
             let Some(target) = targets.get(place) else { break };
             let record_bytes = RECORD_BYTES + 6 + host_bytes(zone, &target.host);
             end += record_bytes;
-            let is_near = end <= POINTER_END;
+            let is_near = end <= POINTER_OFFSET_LIMIT;
             let address = match target.host {
                 Host::Address(address) => self.addresses.insert(address).then_some(address),
                 Host::Name(_) => None,

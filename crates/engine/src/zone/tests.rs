@@ -26,14 +26,14 @@ const CLIENT_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 struct TestZone {
     zone: Zone,
     registry: Registry,
-    scratch: Scratch,
-    budgets: Budgets,
+    scratch: ResponseBuffers,
+    budgets: AddressRateLimits,
     now_ms: u64,
 }
 
 impl TestZone {
     /// A zone with the service `s`, which has these instances.
-    fn with(hosts: impl IntoIterator<Item = (String, u16)>) -> TestZone {
+    fn with_instances(hosts: impl IntoIterator<Item = (String, u16)>) -> TestZone {
         let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
         registry.enable_dns_names(&Namespaces::All);
         let service = ServiceKey::from_client(&NamespaceId::default(), "", "s");
@@ -45,14 +45,16 @@ impl TestZone {
         TestZone {
             zone: Zone::new("nacos", 5, Host::parse("10.9.9.9").unwrap()),
             registry,
-            scratch: Scratch::default(),
-            budgets: Budgets::default(),
+            scratch: ResponseBuffers::default(),
+            budgets: AddressRateLimits::default(),
             now_ms: 0,
         }
     }
 
     fn with_instance_count(count: u32) -> TestZone {
-        TestZone::with((0..count).map(|number| (Ipv4Addr::from_bits(0x0A00_0000 + number).to_string(), 80)))
+        TestZone::with_instances(
+            (0..count).map(|number| (Ipv4Addr::from_bits(0x0A00_0000 + number).to_string(), 80)),
+        )
     }
 
     fn send(&mut self, message: &[u8], asker: IpAddr, is_udp: bool) -> Option<Message> {
@@ -75,7 +77,7 @@ impl TestZone {
     }
 
     /// Formats the response code, and all records with their sections.
-    fn text(&mut self, name: &str, kind: RecordType) -> String {
+    fn query_and_format(&mut self, name: &str, kind: RecordType) -> String {
         let answer = self.query(&question(name, kind, None), true);
         let lines = |records: &[Record]| {
             let lines: BTreeSet<String> = records.iter().map(ToString::to_string).collect();
@@ -99,7 +101,7 @@ fn question(name: &str, kind: RecordType, bytes_max: Option<u16>) -> Message {
     message
 }
 
-fn data(records: &[Record]) -> BTreeSet<String> {
+fn record_data_set(records: &[Record]) -> BTreeSet<String> {
     records.iter().map(|record| record.data.to_string()).collect()
 }
 
@@ -112,7 +114,7 @@ fn each_name_kind_has_expected_records() {
         ("::1", 82),
         ("db.example", 83),
     ];
-    let mut site = TestZone::with(hosts.map(|(host, port)| (host.to_owned(), port)));
+    let mut site = TestZone::with_instances(hosts.map(|(host, port)| (host.to_owned(), port)));
     let soa = "nacos. 1 IN SOA nacos. hostmaster.nacos. 1 3600 600 86400 1";
     let v6 = "00000000000000000000000000000001.addr.nacos.";
     let (empty, unknown) = (format!("NoError:  | {soa} | "), format!("NXDomain:  | {soa} | "));
@@ -153,7 +155,7 @@ fn each_name_kind_has_expected_records() {
         (".", NS, "Refused:  |  | "),
         ("nacos.", RecordType::AXFR, "Refused:  |  | "),
     ] {
-        assert_eq!(site.text(name, kind), expected, "{name} {kind}");
+        assert_eq!(site.query_and_format(name, kind), expected, "{name} {kind}");
     }
 }
 
@@ -208,13 +210,21 @@ fn large_service_subset_is_random_only_for_udp_address_queries() {
         let case = format!("{kind}, UDP: {is_udp}, {} records", first.answers.len());
         assert!(counts.contains(&first.answers.len()), "{case}");
         assert_eq!(first.truncation, is_marked, "{case}");
-        assert_eq!(data(&first.answers) == data(&second.answers), is_stable, "{case}");
+        assert_eq!(
+            record_data_set(&first.answers) == record_data_set(&second.answers),
+            is_stable,
+            "{case}"
+        );
         assert!(
             first.answers.len() < 30 || first.answers != second.answers,
             "{case}"
         );
         let other = site.send(&question.to_vec().unwrap(), IpAddr::from([192, 0, 2, 2]), is_udp);
-        assert_ne!(data(&other.unwrap().answers), data(&first.answers), "{case}");
+        assert_ne!(
+            record_data_set(&other.unwrap().answers),
+            record_data_set(&first.answers),
+            "{case}"
+        );
     }
 }
 
@@ -247,11 +257,11 @@ fn large_responses_are_rate_limited_per_address() {
 
 #[test]
 fn overload_limits_address_to_2000_queries_per_second() {
-    let mut budgets = Budgets::default();
+    let mut budgets = AddressRateLimits::default();
     let mut admitted = |now_ms, asker: &str| {
         let asker = asker.parse().unwrap();
         (0..10_000)
-            .filter(|_| budgets.admit_under_pressure(now_ms, asker))
+            .filter(|_| budgets.admit_query_under_overload(now_ms, asker))
             .count()
     };
     assert_eq!(
@@ -279,7 +289,7 @@ fn random_host(random: &mut StdRng) -> (String, u16) {
 }
 
 /// Each SRV record with an address as its target has exactly one such address, and there are no others.
-fn check_additional(answer: &Message, seed: u64) {
+fn check_additional_section(answer: &Message, seed: u64) {
     let targets = answer.answers.iter().filter_map(|record| match &record.data {
         RData::SRV(srv) => Some(srv.target.to_ascii()).filter(|name| name.ends_with(".addr.nacos.")),
         _ => None,
@@ -303,7 +313,7 @@ fn every_response_fits_and_echoes_question() {
         let random = &mut StdRng::seed_from_u64(seed);
         let count = *[1, 2, 5, 9, 20, 40, 70, 100, 300, 1_500].choose(random).unwrap();
         let hosts: BTreeSet<_> = (0..count).map(|_| random_host(random)).collect();
-        let mut site = TestZone::with(hosts.clone());
+        let mut site = TestZone::with_instances(hosts.clone());
         for _ in 0..10 {
             let name = ["s.nacos.", "_HTTP._tcp.S.default_GROUP.public.NACOS."]
                 .choose(random)
@@ -325,10 +335,14 @@ fn every_response_fits_and_echoes_question() {
             );
             assert!(answer.authoritative && answer.recursion_desired && !answer.recursion_available);
             assert_eq!(answer.edns.is_some(), offered.is_some(), "seed {seed}");
-            assert_eq!(data(&answer.answers).len(), answer.answers.len(), "seed {seed}");
+            assert_eq!(
+                record_data_set(&answer.answers).len(),
+                answer.answers.len(),
+                "seed {seed}"
+            );
             let lacks_some = kind == RecordType::SRV && answer.answers.len() < hosts.len();
             assert_eq!(answer.truncation, lacks_some && is_udp, "seed {seed}");
-            check_additional(&answer, seed);
+            check_additional_section(&answer, seed);
 
             let mut damaged = asked.to_vec().unwrap();
             for _ in 0..5 {

@@ -74,14 +74,14 @@ impl std::fmt::Debug for Cache {
 
 impl Cache {
     pub(super) fn get(&self, user: &str, password: &str, now: Instant) -> Option<CachedResult> {
-        let key = self.key_of(user, password);
+        let key = self.cache_key(user, password);
         if let Some(at) = self.wrong.get(&key)
             && now.duration_since(*at) < FRESH_TTL
         {
             return Some(CachedResult::Wrong);
         }
         let right = self.right.get(&key)?;
-        if self.newest.get(&right.id) != Some(&self.key_of(&right.id, password)) {
+        if self.newest.get(&right.id) != Some(&self.cache_key(&right.id, password)) {
             return None;
         }
         match now.duration_since(right.at) {
@@ -92,7 +92,7 @@ impl Cache {
     }
 
     pub(super) fn insert_valid(&mut self, user: &str, password: &str, id: &str, now: Instant) {
-        let key = self.key_of(user, password);
+        let key = self.cache_key(user, password);
         self.wrong.remove(&key);
         if self.right.len() >= CACHE_ENTRIES_MAX {
             self.right
@@ -101,7 +101,7 @@ impl Cache {
             let known: std::collections::HashSet<_> = self.right.values().map(|right| &right.id).collect();
             self.newest.retain(|id, _| known.contains(id));
         }
-        let newest = self.key_of(id, password);
+        let newest = self.cache_key(id, password);
         self.newest.insert(id.into(), newest);
         let right = ValidCredentials {
             id: id.into(),
@@ -111,7 +111,7 @@ impl Cache {
     }
 
     pub(super) fn insert_invalid(&mut self, user: &str, password: &str, now: Instant) {
-        let key = self.key_of(user, password);
+        let key = self.cache_key(user, password);
         self.right.remove(&key);
         if self.wrong.len() >= CACHE_ENTRIES_MAX {
             self.wrong.retain(|_, at| now.duration_since(*at) < FRESH_TTL);
@@ -120,13 +120,13 @@ impl Cache {
         self.wrong.insert(key, now);
     }
 
-    pub(super) fn forget(&mut self, user: &str, password: &str) {
-        let key = self.key_of(user, password);
+    pub(super) fn evict_credentials(&mut self, user: &str, password: &str) {
+        let key = self.cache_key(user, password);
         self.right.remove(&key);
     }
 
     /// Computes the keyed hash of a name or ID, and a password.
-    pub(super) fn key_of(&self, text: &str, password: &str) -> CacheKey {
+    pub(super) fn cache_key(&self, text: &str, password: &str) -> CacheKey {
         let mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
         // No name contains a zero byte.
         let mac = mac.chain_update(text).chain_update([0]).chain_update(password);

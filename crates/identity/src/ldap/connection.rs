@@ -22,7 +22,7 @@ pub(super) const OBJECT_GUID: &str = "objectGUID";
 pub(super) const NO_ATTRIBUTES: &str = "1.1";
 
 /// LDAP result codes for a search base that is on another server, is missing, is not a DN, or is not readable.
-pub(super) const NO_ENTRY: [u32; 4] = [10, 32, 34, 50];
+pub(super) const ENTRY_NOT_FOUND_CODES: [u32; 4] = [10, 32, 34, 50];
 
 /// Result of an LDAP operation. The error describes why the server did not respond.
 pub(super) type Outcome<T> = Result<T, String>;
@@ -44,7 +44,7 @@ impl Connection {
             // The library would treat the brackets as part of the server name. It does not connect to this host.
             (Some(tls), Ok(address)) => {
                 "0.0.0.0".clone_into(&mut named.host);
-                settings = settings.set_config(tls.config_for(IpAddr::V6(address)));
+                settings = settings.set_config(tls.config_for_ip(IpAddr::V6(address)));
             }
             (Some(tls), Err(_)) => settings = settings.set_config(tls.config()),
             (None, _) => {}
@@ -71,23 +71,23 @@ impl Connection {
     }
 
     /// True if there is an entry with this name, and it matches the filter.
-    pub(super) async fn matches(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
+    pub(super) async fn entry_matches_filter(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
         let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
             0 => Ok(!entries.is_empty()),
-            code if NO_ENTRY.contains(&code) => Ok(false),
+            code if ENTRY_NOT_FOUND_CODES.contains(&code) => Ok(false),
             _ => Err(describe_result(&result)),
         }
     }
 
     /// True if the server reports that there is no such entry. It may report the same for an entry that is not
     /// readable.
-    pub(super) async fn is_missing(&mut self, dn: &str) -> Outcome<bool> {
+    pub(super) async fn is_entry_missing(&mut self, dn: &str) -> Outcome<bool> {
         let search = self
             .ldap
             .search(dn, Scope::Base, "(objectClass=*)", vec![NO_ATTRIBUTES]);
-        Ok(NO_ENTRY.contains(&search.await.map_err(describe_error)?.1.rc))
+        Ok(ENTRY_NOT_FOUND_CODES.contains(&search.await.map_err(describe_error)?.1.rc))
     }
 }
 
@@ -104,11 +104,12 @@ impl Entry {
 
     /// The stable ID of the entry.
     pub(super) fn id(&self) -> Option<String> {
-        self.id_in(ENTRY_UUID).or_else(|| self.id_in(OBJECT_GUID))
+        self.id_from_attribute(ENTRY_UUID)
+            .or_else(|| self.id_from_attribute(OBJECT_GUID))
     }
 
     /// Reads a stable ID from an attribute. Active Directory IDs are binary, but may happen to be valid text.
-    pub(super) fn id_in(&self, name: &str) -> Option<String> {
+    pub(super) fn id_from_attribute(&self, name: &str) -> Option<String> {
         let text = self.string_values(name).into_iter().next();
         if name == ENTRY_UUID {
             return text.map(|text| text.to_ascii_lowercase());

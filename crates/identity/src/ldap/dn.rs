@@ -4,17 +4,17 @@
 
 /// A distinguished name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Dn(Vec<Vec<Pair>>);
+pub(super) struct Dn(Vec<Vec<AttributeValuePair>>);
 
 /// Attribute and value of a name component, in lower case.
-type Pair = (String, String);
+type AttributeValuePair = (String, String);
 
 impl Dn {
     /// Parses a distinguished name. `None` if it is invalid.
     pub(super) fn parse(text: &str) -> Option<Dn> {
         let parts = split(text, ',').into_iter().map(|part| {
-            let pairs = split(part, '+').into_iter().map(pair);
-            let mut pairs: Vec<Pair> = pairs.collect::<Option<_>>()?;
+            let pairs = split(part, '+').into_iter().map(parse_attribute_value);
+            let mut pairs: Vec<AttributeValuePair> = pairs.collect::<Option<_>>()?;
             pairs.sort_unstable();
             Some(pairs)
         });
@@ -23,7 +23,7 @@ impl Dn {
 
     /// The entry with this `cn` directly below this one.
     pub(super) fn child(&self, cn: &str) -> Dn {
-        let mut parts = vec![vec![("cn".to_owned(), folded(cn))]];
+        let mut parts = vec![vec![("cn".to_owned(), normalize_case_and_spaces(cn))]];
         parts.extend(self.0.iter().cloned());
         Dn(parts)
     }
@@ -35,7 +35,7 @@ impl Dn {
 }
 
 /// The `dc` parts at the end of a name: the domain of an entry in Active Directory.
-pub(super) fn domain_of(text: &str) -> Option<String> {
+pub(super) fn domain_components(text: &str) -> Option<String> {
     let is_domain = |part: &&&str| {
         part.trim_start()
             .get(..3)
@@ -64,14 +64,19 @@ fn split(text: &str, at: char) -> Vec<&str> {
     parts
 }
 
-fn pair(text: &str) -> Option<Pair> {
+fn parse_attribute_value(text: &str) -> Option<AttributeValuePair> {
     let (kind, value) = text.split_once('=')?;
     let kind = kind.trim().to_ascii_lowercase();
-    (!kind.is_empty()).then(|| (kind, folded(&unescaped(value.trim_start()))))
+    (!kind.is_empty()).then(|| {
+        (
+            kind,
+            normalize_case_and_spaces(&unescape_value(value.trim_start())),
+        )
+    })
 }
 
 /// Unescapes a value. Trailing spaces are kept only if they are escaped.
-fn unescaped(text: &str) -> String {
+fn unescape_value(text: &str) -> String {
     let (mut bytes, mut kept) = (Vec::new(), 0);
     let mut rest = text.as_bytes();
     while let Some((byte, after)) = rest.split_first() {
@@ -99,7 +104,7 @@ fn unescaped(text: &str) -> String {
 }
 
 /// Converts to lower case and collapses spaces, as directories do when comparing names.
-fn folded(text: &str) -> String {
+fn normalize_case_and_spaces(text: &str) -> String {
     let words: Vec<_> = text.split(' ').filter(|word| !word.is_empty()).collect();
     words.join(" ").to_lowercase()
 }
@@ -141,8 +146,8 @@ mod tests {
 
     #[test]
     fn domain_is_trailing_dc_components() {
-        let domain = domain_of(r"CN=a\,DC=x,OU=b,DC=corp,DC=example").unwrap();
+        let domain = domain_components(r"CN=a\,DC=x,OU=b,DC=corp,DC=example").unwrap();
         assert_eq!(domain, "DC=corp,DC=example");
-        assert_eq!(domain_of("cn=a,o=b"), None);
+        assert_eq!(domain_components("cn=a,o=b"), None);
     }
 }

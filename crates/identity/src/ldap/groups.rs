@@ -13,16 +13,17 @@ use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
 
 use super::connection::{
-    Connection, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, describe_error, describe_result,
+    Connection, ENTRY_NOT_FOUND_CODES, Entry, NO_ATTRIBUTES, OBJECT_GUID, Outcome, describe_error,
+    describe_result,
 };
-use super::dn::{Dn, domain_of};
+use super::dn::{Dn, domain_components};
 use crate::SetUpError;
 use engine::settings;
 
 pub(super) const MEMBER_OF: &str = "memberOf";
 
 /// Maximum depth of nested groups.
-const LEVELS_MAX: usize = 5;
+const GROUP_NESTING_DEPTH_MAX: usize = 5;
 
 /// Maximum number of groups examined per user.
 const GROUPS_MAX: usize = 1_000;
@@ -31,10 +32,10 @@ const GROUPS_MAX: usize = 1_000;
 const GROUPS_PER_FILTER: usize = 50;
 
 /// Page size of paged searches. Active Directory returns at most 1,000 entries per page.
-const PAGE: i32 = 500;
+const SEARCH_PAGE_SIZE: i32 = 500;
 
 /// The Active Directory matching rule that follows nested groups.
-const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
+const MATCHING_RULE_IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
 /// The groups configured in the settings.
 #[derive(Debug)]
@@ -83,21 +84,28 @@ impl Groups {
     }
 
     /// The configured names of the groups that the entry belongs to.
-    pub(super) async fn of(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<&str>> {
+    pub(super) async fn groups_for_entry(
+        &self,
+        connection: &mut Connection,
+        entry: &Entry,
+    ) -> Outcome<HashSet<&str>> {
         if self.named.is_empty() {
             return Ok(HashSet::new());
         }
-        let is_active_directory = entry.id_in(OBJECT_GUID).is_some();
+        let is_active_directory = entry.id_from_attribute(OBJECT_GUID).is_some();
         let base = self.base.as_deref().unwrap_or_default();
         let known = match &self.filter {
-            Some(filter) => self.walk(connection, entry, Some((base, filter))).await?,
-            None if !is_active_directory => self.walk(connection, entry, None).await?,
-            None if exposes_member_of(entry) => self.in_chain(connection, entry).await?,
+            Some(filter) => {
+                self.walk_nested_groups(connection, entry, Some((base, filter)))
+                    .await?
+            }
+            None if !is_active_directory => self.walk_nested_groups(connection, entry, None).await?,
+            None if exposes_member_of(entry) => self.query_active_directory_groups(connection, entry).await?,
             // The entry has no groups, or the service account may only read the members of groups.
             None => {
-                let domain = domain_of(&entry.0.dn);
+                let domain = domain_components(&entry.0.dn);
                 let search = (domain.as_deref().unwrap_or(base), "(member=%s)");
-                self.walk(connection, entry, Some(search)).await?
+                self.walk_nested_groups(connection, entry, Some(search)).await?
             }
         };
         let found = self.named.iter().filter(|(_, group)| known.contains(&group.dn));
@@ -109,18 +117,25 @@ impl Groups {
     }
 
     /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the entry.
-    async fn in_chain(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<Dn>> {
+    async fn query_active_directory_groups(
+        &self,
+        connection: &mut Connection,
+        entry: &Entry,
+    ) -> Outcome<HashSet<Dn>> {
         let mut known = HashSet::new();
-        add(&mut known, entry.string_values(MEMBER_OF));
+        insert_new_groups(&mut known, entry.string_values(MEMBER_OF));
         let open = self.named.values().filter(|group| !known.contains(&group.dn));
         let open: Vec<&Group> = open.collect();
         let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_PER_FILTER).collect();
         while let Some(set) = sets.pop() {
-            let each = set
-                .iter()
-                .map(|group| format!("({MEMBER_OF}:{IN_CHAIN}:={})", ldap_escape(&*group.text)));
+            let each = set.iter().map(|group| {
+                format!(
+                    "({MEMBER_OF}:{MATCHING_RULE_IN_CHAIN}:={})",
+                    ldap_escape(&*group.text)
+                )
+            });
             let any = format!("(|{})", each.collect::<String>());
-            if !connection.matches(&entry.0.dn, &any).await? {
+            if !connection.entry_matches_filter(&entry.0.dn, &any).await? {
                 continue;
             }
             if let [group] = set {
@@ -134,20 +149,23 @@ impl Groups {
     }
 
     /// Walks from the entry to its groups and their parents, by a search with this base and filter, or by `memberOf`.
-    async fn walk(
+    async fn walk_nested_groups(
         &self,
         connection: &mut Connection,
         entry: &Entry,
         search: Option<(&str, &str)>,
     ) -> Outcome<HashSet<Dn>> {
         let (mut known, mut next) = (HashSet::new(), vec![entry.0.dn.clone()]);
-        for level in 0..=LEVELS_MAX {
+        for level in 0..=GROUP_NESTING_DEPTH_MAX {
             let found = match search {
-                Some((base, filter)) => self.containing(connection, base, filter, &next).await?,
+                Some((base, filter)) => {
+                    self.search_groups_by_member(connection, base, filter, &next)
+                        .await?
+                }
                 None if level == 0 => entry.string_values(MEMBER_OF),
                 None => parents(connection, &next).await?,
             };
-            next = add(&mut known, found);
+            next = insert_new_groups(&mut known, found);
             if next.is_empty() || known.len() >= GROUPS_MAX {
                 break;
             }
@@ -162,7 +180,7 @@ impl Groups {
     }
 
     /// The groups that have one of these entries as a member: those below the base, and configured ones elsewhere.
-    async fn containing(
+    async fn search_groups_by_member(
         &self,
         connection: &mut Connection,
         base: &str,
@@ -176,11 +194,11 @@ impl Groups {
                 .map(|member| filter.replace("%s", &ldap_escape(&**member)));
             let any = format!("(|{})", each.collect::<String>());
             for group in self.named.values() {
-                if group.is_outside && connection.matches(&group.text, &any).await? {
+                if group.is_outside && connection.entry_matches_filter(&group.text, &any).await? {
                     groups.push(group.text.clone());
                 }
             }
-            groups.extend(names(connection, base, &any).await?);
+            groups.extend(search_entry_names(connection, base, &any).await?);
         }
         Ok(groups)
     }
@@ -189,7 +207,7 @@ impl Groups {
     async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
-            && connection.is_missing(base).await?
+            && connection.is_entry_missing(base).await?
         {
             tracing::warn!(
                 "RNACOS_LDAP_GROUP_BASE_DN is {base}, but that LDAP entry does not exist or is not visible; groups \
@@ -215,10 +233,12 @@ fn exposes_member_of(entry: &Entry) -> bool {
 }
 
 /// The DNs of all matching entries, however many there are.
-async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
+async fn search_entry_names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
     let attributes = vec![NO_ATTRIBUTES];
-    let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> =
-        vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(PAGE))];
+    let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> = vec![
+        Box::new(EntriesOnly::new()),
+        Box::new(PagedResults::new(SEARCH_PAGE_SIZE)),
+    ];
     let ldap = &mut connection.ldap;
     let search = ldap.streaming_search_with(adapters, base, Scope::Subtree, filter, attributes);
     let mut found = search.await.map_err(describe_error)?;
@@ -256,7 +276,7 @@ async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<
         match result.rc {
             0 => {}
             // The group was just deleted, is on another server, or is not readable.
-            code if NO_ENTRY.contains(&code) => continue,
+            code if ENTRY_NOT_FOUND_CODES.contains(&code) => continue,
             _ => return Err(describe_result(&result)),
         }
         for entry in entries {
@@ -267,7 +287,7 @@ async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<
 }
 
 /// Adds groups, and returns those that are new.
-fn add(known: &mut HashSet<Dn>, found: Vec<String>) -> Vec<String> {
+fn insert_new_groups(known: &mut HashSet<Dn>, found: Vec<String>) -> Vec<String> {
     let mut new = Vec::new();
     for text in found {
         if known.len() < GROUPS_MAX

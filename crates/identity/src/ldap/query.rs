@@ -16,8 +16,8 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
-    Connection, ENTRY_UUID, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, describe_error,
-    describe_result,
+    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, NO_ATTRIBUTES, OBJECT_GUID, Outcome,
+    describe_error, describe_result,
 };
 use super::groups::{Groups, MEMBER_OF};
 use crate::SetUpError;
@@ -40,7 +40,7 @@ const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const INVALID_VALUE: u32 = 21;
 
 /// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
-const DISABLED: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
+const DISABLED_ACCOUNT_MESSAGES: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
 
 /// The directory's result for a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -203,7 +203,9 @@ impl LdapClient {
             &attributes,
         );
         let Some(entry) = found.await? else {
-            return self.not_found(connection, filter, question.id.as_deref()).await;
+            return self
+                .resolve_unknown_user(connection, filter, question.id.as_deref())
+                .await;
         };
         question.has_reached_entry.store(true, Ordering::Relaxed);
         if let Some(refusal) = bind(connection, &entry.0.dn, question).await? {
@@ -216,8 +218,8 @@ impl LdapClient {
             });
         }
         self.bind_service_account(connection).await?;
-        let groups = self.groups.of(connection, &entry).await?;
-        Ok(self.login(&entry, &attributes, &groups))
+        let groups = self.groups.groups_for_entry(connection, &entry).await?;
+        Ok(self.build_login(&entry, &attributes, &groups))
     }
 
     async fn bind_directly(
@@ -245,8 +247,8 @@ impl LdapClient {
             }
             // Only the entry that was bound counts. Below a base, another entry could have the same name.
             if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
-                let groups = self.groups.of(connection, &entry).await?;
-                return Ok(self.login(&entry, &attributes, &groups));
+                let groups = self.groups.groups_for_entry(connection, &entry).await?;
+                return Ok(self.build_login(&entry, &attributes, &groups));
             }
             tracing::warn!(
                 "the password of {dn} is correct, but the entry does not match {filter} or the user has no \
@@ -257,7 +259,7 @@ impl LdapClient {
     }
 
     /// The result for a name without an entry. Its account may only have been renamed, so it is looked up by ID.
-    async fn not_found(
+    async fn resolve_unknown_user(
         &self,
         connection: &mut Connection,
         filter: &str,
@@ -276,7 +278,7 @@ impl LdapClient {
             by_id = format!("(|{by_id}({OBJECT_GUID}={}))", bytes.collect::<String>());
         }
         // The configured filter may exclude disabled accounts.
-        let filter = format!("(&{by_id}{})", any_name(filter));
+        let filter = format!("(&{by_id}{})", wildcard_user_filter(filter));
         let search = connection.ldap.search(
             &self.settings.user_base,
             Scope::Subtree,
@@ -315,7 +317,7 @@ impl LdapClient {
 
     /// Builds the login for an entry whose password is valid. The name comes from the first of these attributes that is
     /// present.
-    fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> LdapQueryResult {
+    fn build_login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> LdapQueryResult {
         let first_of = |names: &[&str]| {
             names
                 .iter()
@@ -378,9 +380,9 @@ async fn find(
     match result.rc {
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
         INVALID_VALUE => Ok(None),
-        code if !NO_ENTRY.contains(&code) => Err(describe_result(&result)),
+        code if !ENTRY_NOT_FOUND_CODES.contains(&code) => Err(describe_result(&result)),
         // Some directories also respond this way for an unknown name.
-        _ if scope == Scope::Subtree && connection.is_missing(base).await? => Err(format!(
+        _ if scope == Scope::Subtree && connection.is_entry_missing(base).await? => Err(format!(
             "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
              RNACOS_LDAP_BIND_DN ({})",
             describe_result(&result)
@@ -399,7 +401,7 @@ fn name_attributes(pattern: &str) -> Vec<&str> {
 }
 
 /// Turns a user filter into one that matches any name.
-fn any_name(filter: &str) -> String {
+fn wildcard_user_filter(filter: &str) -> String {
     let filter = filter.replace("%s", "*");
     match filter.starts_with('(') {
         true => filter,
@@ -424,7 +426,12 @@ async fn bind(
     match bound.rc {
         0 => Ok(None),
         code if UNAVAILABLE_CODES.contains(&code) => Err(describe_result(&bound)),
-        _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(LdapQueryResult::Gone)),
+        _ if DISABLED_ACCOUNT_MESSAGES
+            .iter()
+            .any(|text| bound.text.contains(text)) =>
+        {
+            Ok(Some(LdapQueryResult::Gone))
+        }
         _ => Ok(Some(LdapQueryResult::Refused)),
     }
 }

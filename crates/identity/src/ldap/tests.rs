@@ -4,14 +4,16 @@ use std::convert::Infallible;
 
 use super::*;
 use engine::settings::Settings;
-use support::directory::{ACCOUNT, BASE, MockDirectory, MockEntry, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD};
+use support::directory::{
+    BASE_DN, BIND_DN, MockDirectory, MockEntry, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD,
+};
 
 /// Creates an authenticator for the directory, with additional settings.
-fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapAuthenticator {
+fn test_authenticator(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapAuthenticator {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
-        ("RNACOS_LDAP_USER_BASE_DN", BASE),
+        ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         (
             "RNACOS_LDAP_ROLES",
@@ -19,7 +21,7 @@ fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapAuthenticator
         ),
     ];
     let account = [
-        ("RNACOS_LDAP_BIND_DN", ACCOUNT),
+        ("RNACOS_LDAP_BIND_DN", BIND_DN),
         ("RNACOS_LDAP_BIND_PASSWORD", PASSWORD),
     ];
     let is_direct = more.iter().any(|(name, _)| *name == "RNACOS_LDAP_USER_DN");
@@ -30,7 +32,7 @@ fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapAuthenticator
 
 fn person(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
     let mut entry = MockEntry::new(
-        &format!("uid={id},ou=people,{BASE}"),
+        &format!("uid={id},ou=people,{BASE_DN}"),
         &format!("password of {id}"),
         &[("uid", uid), ("cn", "Ann Lee"), ("entryUUID", id)],
     );
@@ -42,7 +44,7 @@ fn person(uid: &str, id: &str, groups: &[&str]) -> MockEntry {
 }
 
 fn group_name(name: &str) -> String {
-    format!("cn={name},ou=groups,{BASE}")
+    format!("cn={name},ou=groups,{BASE_DN}")
 }
 
 fn group(name: &str, attribute: &str, others: &[&str]) -> MockEntry {
@@ -56,13 +58,13 @@ async fn try_login(
     user: &str,
     password: &str,
 ) -> (LdapOutcome, Option<ExternalLogin>) {
-    let mut told = None;
+    let mut reported = None;
     let enter = async |login| {
-        told = Some(login);
+        reported = Some(login);
         Ok::<_, Infallible>(())
     };
-    let Ok(verdict) = logins.check(user, password, None, enter).await;
-    (verdict, told)
+    let Ok(verdict) = logins.check_credentials(user, password, None, enter).await;
+    (verdict, reported)
 }
 
 fn roles(login: &ExternalLogin) -> Vec<&str> {
@@ -76,20 +78,20 @@ async fn login_returns_account_and_mapped_roles() {
         person("Ann", "1", &["inner", "Shop\\, DEV"]),
         group("inner", "memberOf", &[&group_name("OPS")]),
         // This entry is a group that another user could create.
-        MockEntry::new(&format!("cn=ops,ou=mine,{BASE}"), "", &[]),
+        MockEntry::new(&format!("cn=ops,ou=mine,{BASE_DN}"), "", &[]),
     ];
-    let directory = MockDirectory::with(&entries).await;
-    let logins = logins(&directory, &[]);
+    let directory = MockDirectory::start_with_entries(&entries).await;
+    let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, "ANN", "password of 1").await;
     let login = login.expect("a login");
     assert_eq!(verdict, LdapOutcome::Proven("1".into()));
     assert_eq!((&*login.user, &*login.company.account.name), ("ann", "Ann Lee"));
     assert_eq!(roles(&login), ["ROLE_ADMIN", "shop"], "through {inner}");
 
-    let mine = format!("cn=ops,ou=mine,{BASE}");
-    directory.change(|entries| entries[1].attributes.retain(|(name, _)| name != "memberOf"));
-    directory.change(|entries| entries[1].attributes.push(("memberOf".to_owned(), mine)));
-    let logins = self::logins(&directory, &[]);
+    let mine = format!("cn=ops,ou=mine,{BASE_DN}");
+    directory.modify_entries(|entries| entries[1].attributes.retain(|(name, _)| name != "memberOf"));
+    directory.modify_entries(|entries| entries[1].attributes.push(("memberOf".to_owned(), mine)));
+    let logins = self::test_authenticator(&directory, &[]);
     let (_, login) = try_login(&logins, "ann", "password of 1").await;
     assert!(login.expect("a login").company.roles.is_empty());
 }
@@ -98,22 +100,22 @@ async fn login_returns_account_and_mapped_roles() {
 async fn groups_are_found_by_member_search() {
     let entries = [
         person("ann", "1", &[]),
-        group("inner", "member", &[&format!("uid=1,ou=people,{BASE}")]),
+        group("inner", "member", &[&format!("uid=1,ou=people,{BASE_DN}")]),
         group("ops", "member", &[&group_name("inner")]),
     ];
-    let directory = MockDirectory::with(&entries).await;
-    let by_filter = logins(&directory, &[("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
+    let directory = MockDirectory::start_with_entries(&entries).await;
+    let by_filter = test_authenticator(&directory, &[("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
     let (_, login) = try_login(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
 
     // Simulates an Active Directory that does not show `memberOf`.
-    directory.change(|entries| {
+    directory.modify_entries(|entries| {
         entries[1].attributes.retain(|(name, _)| name != "entryUUID");
         entries[1]
             .attributes
             .push(("objectGUID".to_owned(), "0123456789abcdef".to_owned()));
     });
-    let (verdict, login) = try_login(&logins(&directory, &[]), "ann", "password of 1").await;
+    let (verdict, login) = try_login(&test_authenticator(&directory, &[]), "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
     assert_eq!(
         verdict,
@@ -124,12 +126,12 @@ async fn groups_are_found_by_member_search() {
 /// The directory accepts a bind without a password for any name.
 #[tokio::test]
 async fn empty_password_is_rejected() {
-    let directory = MockDirectory::with(&[person("ann", "1", &["ops"])]).await;
+    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &["ops"])]).await;
     for more in [
         &[][..],
         &[("RNACOS_LDAP_USER_DN", "uid=%s,ou=people,dc=example,dc=com")],
     ] {
-        let logins = logins(&directory, more);
+        let logins = test_authenticator(&directory, more);
         for user in ["ann", "1"] {
             assert_eq!(
                 try_login(&logins, user, "").await,
@@ -143,8 +145,9 @@ async fn empty_password_is_rejected() {
 #[tokio::test]
 async fn filter_and_dn_metacharacters_are_escaped() {
     let odd = "a*(b)\\,+李";
-    let directory = MockDirectory::with(&[person(odd, "1", &["ops"]), person("bob", "2", &[])]).await;
-    let logins = logins(&directory, &[]);
+    let directory =
+        MockDirectory::start_with_entries(&[person(odd, "1", &["ops"]), person("bob", "2", &[])]).await;
+    let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, odd, "password of 1").await;
     assert_eq!(verdict, LdapOutcome::Proven("1".into()));
     assert_eq!(&*login.expect("a login").user, odd);
@@ -168,8 +171,9 @@ async fn filter_and_dn_metacharacters_are_escaped() {
 
 #[tokio::test]
 async fn name_must_match_exactly_one_entry() {
-    let directory = MockDirectory::with(&[person("ann", "1", &[]), person("Ann", "2", &["ops"])]).await;
-    let found = logins(&directory, &[]);
+    let directory =
+        MockDirectory::start_with_entries(&[person("ann", "1", &[]), person("Ann", "2", &["ops"])]).await;
+    let found = test_authenticator(&directory, &[]);
     for id in ["1", "2"] {
         let password = format!("password of {id}");
         assert_eq!(
@@ -183,12 +187,17 @@ async fn name_must_match_exactly_one_entry() {
         ("RNACOS_LDAP_USER_FILTER", "(uid=%s)"),
     ];
     assert_eq!(
-        try_login(&logins(&directory, &direct), "1", "password of 1")
+        try_login(&test_authenticator(&directory, &direct), "1", "password of 1")
             .await
             .0,
         LdapOutcome::Refused
     );
-    let (verdict, login) = try_login(&logins(&directory, &direct[..1]), "2", "password of 2").await;
+    let (verdict, login) = try_login(
+        &test_authenticator(&directory, &direct[..1]),
+        "2",
+        "password of 2",
+    )
+    .await;
     assert_eq!(
         (verdict, roles(&login.expect("a login"))),
         (LdapOutcome::Proven("2".into()), vec!["ROLE_ADMIN"])
@@ -197,8 +206,8 @@ async fn name_must_match_exactly_one_entry() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn identical_logins_query_once() {
-    let directory = MockDirectory::with(&[person("shop", "1", &[])]).await;
-    let logins = Arc::new(logins(&directory, &[]));
+    let directory = MockDirectory::start_with_entries(&[person("shop", "1", &[])]).await;
+    let logins = Arc::new(test_authenticator(&directory, &[]));
     // The first login without a role also looks up the group search base.
     for (password, expected, queries) in [
         ("password of 1", LdapOutcome::Proven("1".into()), (3, 2)),
@@ -220,8 +229,8 @@ async fn concurrent_queries_are_limited() {
     let people: Vec<_> = (0..100)
         .map(|id| person(&format!("u{id}"), &id.to_string(), &[]))
         .collect();
-    let directory = MockDirectory::with(&people).await;
-    let logins = Arc::new(logins(&directory, &[]));
+    let directory = MockDirectory::start_with_entries(&people).await;
+    let logins = Arc::new(test_authenticator(&directory, &[]));
     let mut all = tokio::task::JoinSet::new();
     for id in 0..100 {
         let logins = Arc::clone(&logins);
@@ -242,8 +251,8 @@ async fn concurrent_queries_are_limited() {
 #[tokio::test]
 async fn cached_users_log_in_during_outage() {
     let entries = [person("ann", "1", &["ops"]), person("bob", "2", &[])];
-    let directory = MockDirectory::with(&entries).await;
-    let logins = logins(&directory, &[]);
+    let directory = MockDirectory::start_with_entries(&entries).await;
+    let logins = test_authenticator(&directory, &[]);
     assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
     let address = directory.stop().await;
     assert_eq!(
@@ -268,7 +277,7 @@ async fn cached_users_log_in_during_outage() {
     );
     tokio::time::advance(BACKOFF).await;
     tokio::time::resume();
-    let _directory = MockDirectory::at(address, &entries).await;
+    let _directory = MockDirectory::start_at_address(address, &entries).await;
     assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());
     assert_eq!(logins.failure(), None);
 }
@@ -276,9 +285,9 @@ async fn cached_users_log_in_during_outage() {
 /// Time advances whenever all tasks are waiting for the directory.
 #[tokio::test(start_paused = true)]
 async fn hanging_directory_times_out() {
-    let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
-    directory.hang(true);
-    let logins = logins(&directory, &[]);
+    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    directory.set_unresponsive(true);
+    let logins = test_authenticator(&directory, &[]);
     let begin = clock::now();
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
@@ -296,10 +305,10 @@ async fn hanging_directory_times_out() {
 
 #[tokio::test]
 async fn unstored_login_is_not_cached() {
-    let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
-    let logins = logins(&directory, &[]);
+    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let logins = test_authenticator(&directory, &[]);
     let refused = logins
-        .check("ann", "password of 1", None, async |_| Err("no majority"))
+        .check_credentials("ann", "password of 1", None, async |_| Err("no majority"))
         .await;
     assert_eq!(refused, Err("no majority"));
     assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
@@ -307,8 +316,8 @@ async fn unstored_login_is_not_cached() {
 
 #[tokio::test]
 async fn service_account_error_omits_password() {
-    let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
-    let logins = logins(&directory, &[("RNACOS_LDAP_BIND_PASSWORD", "hunter2-hunter2")]);
+    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let logins = test_authenticator(&directory, &[("RNACOS_LDAP_BIND_PASSWORD", "hunter2-hunter2")]);
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
         (LdapOutcome::Silent, None)
@@ -324,14 +333,14 @@ async fn service_account_error_omits_password() {
 async fn r_nacos_settings_find_entries_by_uid_or_cn() {
     let entry = |attribute: &str, name: &str| {
         let attributes = [("uid", name), ("cn", name), ("entryUUID", name)];
-        MockEntry::new(&format!("{attribute}={name},{BASE}"), "right", &attributes)
+        MockEntry::new(&format!("{attribute}={name},{BASE_DN}"), "right", &attributes)
     };
-    let directory = MockDirectory::with(&[entry("uid", "ann"), entry("cn", "bob")]).await;
+    let directory = MockDirectory::start_with_entries(&[entry("uid", "ann"), entry("cn", "bob")]).await;
     let url = format!("ldap://{}", directory.address);
     for filter in ["(uid=%s)", "(cn=%s)"] {
         let theirs = [
             ("RNACOS_LDAP_URL", &*url),
-            ("RNACOS_LDAP_USER_BASE_DN", BASE),
+            ("RNACOS_LDAP_USER_BASE_DN", BASE_DN),
             ("RNACOS_LDAP_USER_FILTER", filter),
         ];
         let settings = Settings::with(&theirs).expect("settings").access.company.ldap;
@@ -354,8 +363,8 @@ async fn failing_entry_does_not_block_other_logins() {
         .push(("mail".to_owned(), "ann@example.com".to_owned()));
     no_id.attributes.retain(|(name, _)| name != "entryUUID");
     broken.password = UNAVAILABLE_BACKEND_PASSWORD.to_owned();
-    let directory = MockDirectory::with(&[ann, batch, no_id, broken]).await;
-    let logins = logins(&directory, &[("RNACOS_LDAP_USER_FILTER", "(|(mail=%s)(uid=%s))")]);
+    let directory = MockDirectory::start_with_entries(&[ann, batch, no_id, broken]).await;
+    let logins = test_authenticator(&directory, &[("RNACOS_LDAP_USER_FILTER", "(|(mail=%s)(uid=%s))")]);
     assert_eq!(
         try_login(&logins, "no-id", "password of no-id").await.0,
         LdapOutcome::Refused
@@ -374,12 +383,12 @@ async fn failing_entry_does_not_block_other_logins() {
 async fn hanging_server_is_skipped_and_not_tried_first() {
     let people = [person("ann", "1", &[]), person("bob", "2", &[])];
     let (hung, well) = (
-        MockDirectory::with(&people).await,
-        MockDirectory::with(&people).await,
+        MockDirectory::start_with_entries(&people).await,
+        MockDirectory::start_with_entries(&people).await,
     );
-    hung.hang(true);
+    hung.set_unresponsive(true);
     let urls = format!("ldap://{},ldap://{}", hung.address, well.address);
-    let logins = logins(&well, &[("RNACOS_LDAP_URL", &urls)]);
+    let logins = test_authenticator(&well, &[("RNACOS_LDAP_URL", &urls)]);
     assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
     assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());
     assert_eq!(hung.peak_connections(), 1);
@@ -388,10 +397,10 @@ async fn hanging_server_is_skipped_and_not_tried_first() {
 #[tokio::test]
 async fn configured_groups_are_found_outside_base() {
     let (ann, outside) = (
-        format!("uid=1,ou=people,{BASE}"),
-        format!("cn=it,ou=other,{BASE}"),
+        format!("uid=1,ou=people,{BASE_DN}"),
+        format!("cn=it,ou=other,{BASE_DN}"),
     );
-    let directory = MockDirectory::with(&[
+    let directory = MockDirectory::start_with_entries(&[
         person("ann", "1", &["inner"]),
         group("inner", "member", &[&ann]),
         group("team7", "member", &[&group_name("inner")]),
@@ -404,18 +413,18 @@ async fn configured_groups_are_found_outside_base() {
         .collect();
     let named = format!("it={outside};direct=inner{teams}");
     let named = ("RNACOS_LDAP_ROLES", &*named);
-    let by_filter = logins(&directory, &[named, ("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
+    let by_filter = test_authenticator(&directory, &[named, ("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
     let (_, login) = try_login(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
 
     // Active Directory resolves nested groups itself.
-    directory.change(|entries| {
+    directory.modify_entries(|entries| {
         entries[1]
             .attributes
             .push(("objectGUID".to_owned(), "0123456789abcdef".to_owned()))
     });
     let before = directory.request_counts().1;
-    let (_, login) = try_login(&logins(&directory, &[named]), "ann", "password of 1").await;
+    let (_, login) = try_login(&test_authenticator(&directory, &[named]), "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
     assert!(
         directory.request_counts().1 - before <= 28,
@@ -425,8 +434,8 @@ async fn configured_groups_are_found_outside_base() {
 
 #[tokio::test]
 async fn missing_base_is_not_reported_as_wrong_password() {
-    let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
-    let logins = logins(
+    let directory = MockDirectory::start_with_entries(&[person("ann", "1", &[])]).await;
+    let logins = test_authenticator(
         &directory,
         &[("RNACOS_LDAP_USER_BASE_DN", "ou=users,dc=example,dc=com")],
     );

@@ -92,10 +92,10 @@ impl<T> CachedDocument<T> {
     /// # Cancel safety
     /// Same as [`CachedDocument::get`].
     pub(super) async fn get_fresh(&self, ask: impl AsyncFnOnce() -> Outcome<T>) -> Outcome<Arc<T>> {
-        let begun = clock::now();
+        let started = clock::now();
         let _turn = self.turn.lock().await;
         // The previous lock holder may have fetched the value in the meantime.
-        if !self.state().has_outcome_since(begun) {
+        if !self.state().has_outcome_since(started) {
             self.fetch(&|_: &T| true, ask).await;
         }
         self.state().outcome(|_| false)
@@ -139,14 +139,14 @@ impl<T> State<T> {
         counts.then(|| self.outcome(suffices))
     }
 
-    /// True if the provider was queried after `begun`, or has recently failed to respond.
-    fn has_outcome_since(&self, begun: Instant) -> bool {
+    /// True if the provider was queried after `started`, or has recently failed to respond.
+    fn has_outcome_since(&self, started: Instant) -> bool {
         let rests = if self.failure.is_some() {
             RETRY_BACKOFF
         } else {
             Duration::ZERO
         };
-        self.asked.is_some_and(|asked| asked + rests > begun)
+        self.asked.is_some_and(|asked| asked + rests > started)
     }
 
     fn outcome(&self, suffices: impl Fn(&T) -> bool) -> Outcome<Arc<T>> {

@@ -10,7 +10,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
 /// Time that a user has to log in at the provider, in seconds.
-pub const COOKIE_S: u64 = 600;
+pub const LOGIN_COOKIE_TTL_S: u64 = 600;
 
 /// Tolerated clock skew between two machines, in seconds.
 pub(super) const CLOCK_SKEW_S: u64 = 60;
@@ -41,7 +41,7 @@ pub(super) struct Flow {
 impl Flow {
     /// Starts a login, after which the browser returns to this page of the console.
     pub(super) fn begin(page: &str, now_s: u64) -> Flow {
-        let page = if is_page(page) { page } else { "/" };
+        let page = if is_console_path(page) { page } else { "/" };
         let number = [&rand::random::<[u8; 16]>()[..], &now_s.to_be_bytes()].concat();
         Flow {
             cookie: format!(
@@ -60,9 +60,9 @@ impl Flow {
         let time = number.get(16..)?.try_into().ok()?;
         let page = String::from_utf8(URL_SAFE_NO_PAD.decode(page).ok()?).ok()?;
         let began_s = u64::from_be_bytes(time);
-        let is_current =
-            began_s <= now_s + CLOCK_SKEW_S && now_s < began_s.saturating_add(COOKIE_S + CLOCK_SKEW_S);
-        (is_current && is_page(&page)).then(|| Flow {
+        let is_current = began_s <= now_s + CLOCK_SKEW_S
+            && now_s < began_s.saturating_add(LOGIN_COOKIE_TTL_S + CLOCK_SKEW_S);
+        (is_current && is_console_path(&page)).then(|| Flow {
             cookie: cookie.to_owned(),
             page,
         })
@@ -80,17 +80,17 @@ impl Flow {
 
     /// Proves that the returning browser is the one that started the login.
     pub(super) fn state(&self, key: &FlowKey) -> String {
-        self.derived(key, "state")
+        self.derive_value(key, "state")
     }
 
     /// Proves that a token was issued for this login.
     pub(super) fn nonce(&self, key: &FlowKey) -> String {
-        self.derived(key, "nonce")
+        self.derive_value(key, "nonce")
     }
 
     /// The PKCE code verifier (RFC 7636), without which the authorization code cannot be redeemed.
     pub(super) fn verifier(&self, key: &FlowKey) -> String {
-        self.derived(key, "verifier")
+        self.derive_value(key, "verifier")
     }
 
     /// The PKCE code challenge, which is sent to the provider in place of the verifier.
@@ -98,7 +98,7 @@ impl Flow {
         URL_SAFE_NO_PAD.encode(Sha256::digest(self.verifier(key)))
     }
 
-    fn derived(&self, key: &FlowKey, what: &str) -> String {
+    fn derive_value(&self, key: &FlowKey, what: &str) -> String {
         let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC accepts keys of any length");
         let mac = mac
             .chain_update(what)
@@ -109,7 +109,7 @@ impl Flow {
 }
 
 /// True for a path within the console. It is used as a URL fragment, so it cannot redirect elsewhere.
-fn is_page(text: &str) -> bool {
+fn is_console_path(text: &str) -> bool {
     let is_plain = |sign: u8| sign.is_ascii_graphic() && !matches!(sign, b'"' | b'<' | b'>' | b'\\' | b'#');
     text.starts_with('/') && text.len() <= PAGE_BYTES_MAX && text.bytes().all(is_plain)
 }
@@ -151,9 +151,9 @@ mod tests {
         let cookie = Flow::begin("/", NOW_S).cookie().to_owned();
         for (now_s, counts) in [
             (NOW_S - 30, true),
-            (NOW_S + COOKIE_S + 30, true),
+            (NOW_S + LOGIN_COOKIE_TTL_S + 30, true),
             (NOW_S - 61, false),
-            (NOW_S + COOKIE_S + CLOCK_SKEW_S, false),
+            (NOW_S + LOGIN_COOKIE_TTL_S + CLOCK_SKEW_S, false),
         ] {
             assert_eq!(Flow::resume(&cookie, now_s).is_some(), counts, "{now_s}");
         }

@@ -114,17 +114,17 @@ impl Keys {
     }
 
     /// True if there is a key with this ID. A token may omit the key ID.
-    pub(super) fn has(&self, id: Option<&str>) -> bool {
-        self.with(id).next().is_some()
+    pub(super) fn contains_key_id(&self, id: Option<&str>) -> bool {
+        self.keys_matching_id(id).next().is_some()
     }
 
     /// True if the token was signed by a key with the ID that the token specifies.
     pub(super) fn verify_signature(&self, token: &Jwt<'_>) -> bool {
-        self.with(token.header.kid.as_deref())
+        self.keys_matching_id(token.header.kid.as_deref())
             .any(|key| key.public.verify_signature(token))
     }
 
-    fn with(&self, id: Option<&str>) -> impl Iterator<Item = &SigningKey> {
+    fn keys_matching_id(&self, id: Option<&str>) -> impl Iterator<Item = &SigningKey> {
         self.0
             .iter()
             .filter(move |key| id.is_none() || key.id.as_deref() == id)

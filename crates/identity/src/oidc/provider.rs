@@ -17,7 +17,7 @@ use client::http::{Tls, TlsFiles};
 use engine::settings::{self, Oidc, Proxy, StoredSecret};
 
 /// Error codes for a wrong client ID or secret, from RFC 6749, Keycloak and GitHub.
-const WRONG_CLIENT: [&str; 3] = [
+const INVALID_CLIENT_ERROR_CODES: [&str; 3] = [
     "invalid_client",
     "unauthorized_client",
     "incorrect_client_credentials",
@@ -70,7 +70,7 @@ impl Provider {
     }
 
     /// The provider's metadata. For plain OAuth 2, it is built from the settings.
-    pub(super) async fn description(&self) -> Outcome<Arc<ProviderMetadata>> {
+    pub(super) async fn cached_metadata(&self) -> Outcome<Arc<ProviderMetadata>> {
         match &self.settings {
             settings::Provider::Issuer(issuer) => {
                 self.description.get(|_| true, || self.discover(issuer)).await
@@ -115,8 +115,10 @@ impl Provider {
     }
 
     /// The provider's keys. They are fetched again if none has this ID.
-    pub(super) async fn keys_with(&self, id: Option<&str>) -> Outcome<Arc<Keys>> {
-        self.keys.get(|keys| keys.has(id), || self.fetch_keys()).await
+    pub(super) async fn keys_containing_id(&self, id: Option<&str>) -> Outcome<Arc<Keys>> {
+        self.keys
+            .get(|keys| keys.contains_key_id(id), || self.fetch_keys())
+            .await
     }
 
     /// Fetches the keys again for a token that no known key has signed, at most once a minute.
@@ -125,7 +127,7 @@ impl Provider {
     }
 
     async fn fetch_keys(&self) -> Outcome<Keys> {
-        let description = self.description().await?;
+        let description = self.cached_metadata().await?;
         let url = description
             .jwks_uri
             .as_deref()
@@ -135,13 +137,13 @@ impl Provider {
     }
 
     /// Exchanges an authorization code for tokens. `None` if the provider rejects the code.
-    pub(super) async fn exchange(
+    pub(super) async fn exchange_code(
         &self,
         code: &str,
         verifier: &str,
         redirect_url: &str,
     ) -> Outcome<Option<Value>> {
-        let description = self.description().await?;
+        let description = self.cached_metadata().await?;
         let url = &description.token_endpoint;
         let secret = self.client_secret.clone();
         let secret = tokio::task::spawn_blocking(move || secret.read()).await;
@@ -154,7 +156,7 @@ impl Provider {
             ("redirect_uri", redirect_url),
             ("code_verifier", verifier),
         ];
-        let mut request = Request::post(target(url)?);
+        let mut request = Request::post(path_and_query(url)?);
         if description.supports_basic_auth() {
             // Both values are form-encoded first (RFC 6749, section 2.3.1).
             let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
@@ -182,9 +184,13 @@ impl Provider {
             // GitHub returns errors with status 200.
             200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
             // Some providers also return 401 for a used code.
-            _ if WRONG_CLIENT.contains(&error) || (status == 401 && error != "invalid_grant") => Err(
-                format!("{url} rejected this server's client ID or client secret ({why})"),
-            ),
+            _ if INVALID_CLIENT_ERROR_CODES.contains(&error)
+                || (status == 401 && error != "invalid_grant") =>
+            {
+                Err(format!(
+                    "{url} rejected this server's client ID or client secret ({why})"
+                ))
+            }
             200..=299 | 400..=499 => {
                 tracing::warn!("identity provider rejected the authorization code: {why}");
                 Ok(None)
@@ -195,11 +201,11 @@ impl Provider {
 
     /// Fetches the user info for the owner of a token. `None` if the provider does not return any.
     pub(super) async fn user_info(&self, token: &str) -> Outcome<Option<Value>> {
-        let description = self.description().await?;
+        let description = self.cached_metadata().await?;
         let Some(url) = &description.userinfo_endpoint else {
             return Ok(None);
         };
-        let request = Request::get(target(url)?).header(AUTHORIZATION, format!("Bearer {token}"));
+        let request = Request::get(path_and_query(url)?).header(AUTHORIZATION, format!("Bearer {token}"));
         let text = match self.transport.send(url, request, Bytes::new()).await? {
             (200..=299, text) => text,
             // AD FS and Entra ID reject a token that was issued for another audience. A transient failure is different:
@@ -220,7 +226,7 @@ impl Provider {
     async fn get(&self, url: &str) -> Outcome<Bytes> {
         match self
             .transport
-            .send(url, Request::get(target(url)?), Bytes::new())
+            .send(url, Request::get(path_and_query(url)?), Bytes::new())
             .await?
         {
             (200..=299, text) => Ok(text),
@@ -268,7 +274,7 @@ impl ProviderMetadata {
 }
 
 /// The path and query of a URL.
-fn target(url: &str) -> Outcome<String> {
+fn path_and_query(url: &str) -> Outcome<String> {
     let uri: Uri = url
         .parse()
         .map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;

@@ -9,17 +9,17 @@ use serde_json::json;
 use super::flow::CLOCK_SKEW_S;
 use super::*;
 use engine::settings::Settings;
-use support::provider::{CALLBACK, CLIENT, MockProvider, ProviderBehavior, SECRET};
+use support::provider::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider, ProviderBehavior};
 
 const KEY: FlowKey = [7; 32];
 
 /// Creates an authenticator for the provider, with additional settings.
-fn logins(provider: &MockProvider, more: &[(&str, &str)]) -> OidcAuthenticator {
+fn test_authenticator(provider: &MockProvider, more: &[(&str, &str)]) -> OidcAuthenticator {
     let settings = [
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
-        ("RNACOS_OIDC_CLIENT_ID", CLIENT),
-        ("RNACOS_OIDC_CLIENT_SECRET", SECRET),
-        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK),
+        ("RNACOS_OIDC_CLIENT_ID", CLIENT_ID),
+        ("RNACOS_OIDC_CLIENT_SECRET", CLIENT_SECRET),
+        ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
         (
             "RNACOS_OIDC_ROLES",
             "ROLE_ADMIN=ops;shop=/shop/dev;shop=client:shop-ci",
@@ -55,22 +55,22 @@ async fn complete_login(
     begin: &OidcAuthenticator,
     finish: &OidcAuthenticator,
 ) -> Result<CompletedLogin, OidcError> {
-    let departure = begin.begin(&KEY, "/configs").await?;
+    let departure = begin.begin_login(&KEY, "/configs").await?;
     let given = provider.log_in(&departure.url);
     finish
-        .finish(&KEY, &callback_params(&departure.cookie, &given))
+        .finish_login(&KEY, &callback_params(&departure.cookie, &given))
         .await
 }
 
 /// Advances the time. The clock is resumed afterwards, because a paused clock would run ahead of the sockets.
-async fn pass(seconds: u64) {
+async fn advance_time(seconds: u64) {
     tokio::time::pause();
     tokio::time::advance(std::time::Duration::from_secs(seconds)).await;
     tokio::time::resume();
 }
 
 /// The same token with an invalid signature.
-fn forge(token: &str) -> String {
+fn forge_signature(token: &str) -> String {
     let (signed, signature) = token.rsplit_once('.').expect("a signature");
     let other = if signature.starts_with('A') { 'B' } else { 'A' };
     format!("{signed}.{other}{}", &signature[1..])
@@ -86,7 +86,10 @@ async fn any_node_completes_login_and_maps_groups() {
     provider.set_claims(
         json!({"preferred_username": "Ann", "name": "Ann\nExample", "groups": ["/shop/dev", "client:shop-ci"]}),
     );
-    let [one, other] = [logins(&provider, &[]), logins(&provider, &[])];
+    let [one, other] = [
+        test_authenticator(&provider, &[]),
+        test_authenticator(&provider, &[]),
+    ];
     let arrival = complete_login(&provider, &one, &other).await.unwrap();
     assert_eq!((&*arrival.login.user, &*arrival.page), ("ann", "/configs"));
     let account = &arrival.login.company.account;
@@ -106,7 +109,7 @@ async fn any_node_completes_login_and_maps_groups() {
 async fn groups_may_be_in_user_info_or_missing() {
     let provider = MockProvider::start().await;
     let path = [("RNACOS_OIDC_GROUPS_CLAIM", "realm_access.roles")];
-    let logins = logins(&provider, &path);
+    let logins = test_authenticator(&provider, &path);
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
     provider.set_user_info(json!({"sub": "id-1", "realm_access": {"roles": ["ops"]}}));
@@ -121,19 +124,21 @@ async fn groups_may_be_in_user_info_or_missing() {
 #[tokio::test]
 async fn callback_requires_originating_browser() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
-    let departure = logins.begin(&KEY, "/").await.unwrap();
-    let other = logins.begin(&KEY, "/").await.unwrap();
+    let logins = test_authenticator(&provider, &[]);
+    let departure = logins.begin_login(&KEY, "/").await.unwrap();
+    let other = logins.begin_login(&KEY, "/").await.unwrap();
     let given = provider.log_in(&departure.url);
     let late = Err(OidcError::Late);
     assert_eq!(
-        logins.finish(&KEY, &callback_params(&other.cookie, &given)).await,
+        logins
+            .finish_login(&KEY, &callback_params(&other.cookie, &given))
+            .await,
         late
     );
-    assert_eq!(logins.finish(&KEY, &CallbackParams::default()).await, late);
+    assert_eq!(logins.finish_login(&KEY, &CallbackParams::default()).await, late);
     assert_eq!(
         logins
-            .finish(&[8; 32], &callback_params(&departure.cookie, &given))
+            .finish_login(&[8; 32], &callback_params(&departure.cookie, &given))
             .await,
         late
     );
@@ -143,13 +148,13 @@ async fn callback_requires_originating_browser() {
     let invalid = Err(OidcError::Invalid);
     assert_eq!(
         logins
-            .finish(&KEY, &callback_params(&departure.cookie, &foreign))
+            .finish_login(&KEY, &callback_params(&departure.cookie, &foreign))
             .await,
         invalid
     );
     assert!(
         logins
-            .finish(&KEY, &callback_params(&departure.cookie, &given))
+            .finish_login(&KEY, &callback_params(&departure.cookie, &given))
             .await
             .is_ok()
     );
@@ -157,7 +162,7 @@ async fn callback_requires_originating_browser() {
     let refused = Err(OidcError::Refused);
     assert_eq!(
         logins
-            .finish(&KEY, &callback_params(&departure.cookie, &given))
+            .finish_login(&KEY, &callback_params(&departure.cookie, &given))
             .await,
         refused
     );
@@ -166,11 +171,11 @@ async fn callback_requires_originating_browser() {
 #[tokio::test]
 async fn id_token_is_bound_to_its_login() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     for wrong in [
         json!({"nonce": "of another login"}),
         json!({"aud": "another program"}),
-        json!({"aud": [CLIENT, "another program"]}),
+        json!({"aud": [CLIENT_ID, "another program"]}),
         json!({"azp": "another program"}),
         json!({"iss": "https://evil.example"}),
         json!({"exp": support::provider::now_s() - CLOCK_SKEW_S}),
@@ -196,7 +201,7 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
     // The provider may give the new key another ID, or keep the old one.
     for (second, third) in [("two", "three"), ("one", "one")] {
         let provider = MockProvider::start().await;
-        let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
+        let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
         let claims = json!({"aud": "api", "client_id": "shop-ci"});
         let first = provider.token(claims.clone());
         assert!(matches!(
@@ -211,7 +216,7 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
         assert_eq!(provider.key_request_count(), 2);
 
         // A forged token causes at most one key fetch.
-        let forged = forge(&first);
+        let forged = forge_signature(&first);
         let refused = Some(Err(AccessTokenError::Refused));
         for _ in 0..20 {
             assert_eq!(logins.authenticate_application(&forged).await, refused);
@@ -221,7 +226,7 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
         provider.change_key(third);
         let token = provider.token(claims);
         assert_eq!(logins.authenticate_application(&token).await, refused);
-        pass(61).await;
+        advance_time(61).await;
         assert!(matches!(
             logins.authenticate_application(&token).await,
             Some(Ok(_))
@@ -233,14 +238,14 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
 #[tokio::test]
 async fn forged_tokens_do_not_block_others_during_outage() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
+    let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let token = |client: &str| provider.token(json!({"aud": "api", "client_id": client}));
     assert!(matches!(
         logins.authenticate_application(&token("a")).await,
         Some(Ok(_))
     ));
     provider.set_behavior(ProviderBehavior::Hangs);
-    let forged = forge(&token("b"));
+    let forged = forge_signature(&token("b"));
     tokio::time::pause();
     assert_eq!(
         logins.authenticate_application(&forged).await,
@@ -258,50 +263,50 @@ async fn forged_tokens_do_not_block_others_during_outage() {
 #[tokio::test]
 async fn slow_or_endless_response_is_aborted() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     provider.set_behavior(ProviderBehavior::Floods);
-    assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(why.contains("more than 1048576 bytes"), "{why}");
 
-    pass(6).await;
+    advance_time(6).await;
     provider.set_behavior(ProviderBehavior::Hangs);
     tokio::time::pause();
     let before = tokio::time::Instant::now();
-    assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
     assert!(before.elapsed().as_secs() <= 5);
     // Subsequent logins do not wait.
     let before = tokio::time::Instant::now();
     for _ in 0..100 {
-        assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
+        assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
     }
     assert_eq!(before.elapsed().as_secs(), 0);
     tokio::time::resume();
     provider.set_behavior(ProviderBehavior::Well);
-    pass(6).await;
-    assert!(logins.begin(&KEY, "/").await.is_ok());
+    advance_time(6).await;
+    assert!(logins.begin_login(&KEY, "/").await.is_ok());
 }
 
 #[tokio::test]
 async fn no_redirect_to_unresponsive_provider() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     assert!(complete_login(&provider, &logins, &logins).await.is_ok());
     provider.stop().await;
-    assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
 }
 
 #[tokio::test]
 async fn issuer_mismatch_is_rejected() {
     let provider = MockProvider::start().await;
     let issuer = format!("{}/", provider.issuer());
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     let settings = Oidc {
         provider: settings::Provider::Issuer(issuer),
         ..logins.settings.clone()
     };
     let logins = OidcAuthenticator::new(&settings, None).unwrap();
-    assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
+    assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(why.ends_with("set exactly that value"), "{why}");
 }
@@ -309,12 +314,14 @@ async fn issuer_mismatch_is_rejected() {
 #[tokio::test]
 async fn errors_contain_no_secret() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     let wrong = Oidc {
         client_secret: settings::StoredSecret::Text(settings::Secret::new("hunter2".to_owned())),
         ..logins.settings.clone()
     };
-    assert!(!format!("{logins:?} {wrong:?}").contains(SECRET) && !format!("{wrong:?}").contains("hunter2"));
+    assert!(
+        !format!("{logins:?} {wrong:?}").contains(CLIENT_SECRET) && !format!("{wrong:?}").contains("hunter2")
+    );
     let logins = OidcAuthenticator::new(&wrong, None).unwrap();
     assert_eq!(
         complete_login(&provider, &logins, &logins).await,
@@ -338,8 +345,8 @@ async fn plain_oauth_2_requires_stable_id() {
         ("RNACOS_OAUTH2_AUTHORIZATION_URL", &page),
         ("RNACOS_OAUTH2_TOKEN_URL", &token),
         ("RNACOS_OAUTH2_USERINFO_URL", &info),
-        ("RNACOS_OAUTH2_CLIENT_ID", CLIENT),
-        ("RNACOS_OAUTH2_CLIENT_SECRET", SECRET),
+        ("RNACOS_OAUTH2_CLIENT_ID", CLIENT_ID),
+        ("RNACOS_OAUTH2_CLIENT_SECRET", CLIENT_SECRET),
         (
             "RNACOS_OAUTH2_REDIRECT_URI",
             "http://nacos.example.com/rnacos/p/login",
@@ -361,9 +368,9 @@ async fn plain_oauth_2_requires_stable_id() {
 }
 
 #[tokio::test]
-async fn denied_user_info_falls_back_and_failed_one_aborts() {
+async fn denied_user_info_is_ignored_and_user_info_failure_aborts_login() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     provider.set_claims(json!({"email": "ann@example.com", "groups": ["ops"]}));
     for status in [401, 403] {
         provider.override_response(
@@ -389,14 +396,14 @@ async fn denied_user_info_falls_back_and_failed_one_aborts() {
 #[tokio::test]
 async fn wrong_client_secret_is_not_user_error() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[]);
+    let logins = test_authenticator(&provider, &[]);
     for (status, error) in [
         (401, "unauthorized_client"),
         (400, "invalid_client"),
         (401, "other"),
         (200, "incorrect_client_credentials"),
     ] {
-        let description = format!("not {SECRET}");
+        let description = format!("not {CLIENT_SECRET}");
         provider.override_response(
             "/token",
             status,
@@ -431,7 +438,9 @@ async fn proxy_is_used_unless_failing_or_bypassed() {
     let is_proxied = async |list: Option<&str>| {
         let mut settings = vec![("RNACOS_HTTP_PROXY", proxy.issuer())];
         settings.extend(list.map(|list| ("RNACOS_NO_PROXY", list)));
-        let departure = logins(&provider, &settings).begin(&KEY, "/").await;
+        let departure = test_authenticator(&provider, &settings)
+            .begin_login(&KEY, "/")
+            .await;
         departure.map(|departure| departure.url.starts_with(&page))
     };
     proxy.override_response(&path, 200, description);

@@ -79,7 +79,7 @@ impl<'t> UnverifiedToken<'t> {
         issuer: &str,
         now_s: u64,
     ) -> Result<Claims, InvalidProviderToken> {
-        if !keys.has(self.key_id()) {
+        if !keys.contains_key_id(self.key_id()) {
             return Err(InvalidProviderToken::NoKey);
         }
         if !keys.verify_signature(&self.token) {

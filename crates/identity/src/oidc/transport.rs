@@ -59,7 +59,7 @@ impl Transport {
         let (mut failures, mut doubtful) = (Vec::new(), None);
         for route in self.routes(url)? {
             let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
-            match send_via(route, request.clone()).await {
+            match send_on_route(route, request.clone()).await {
                 // Without a tunnel, these responses may come from the proxy itself.
                 Ok(answer @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(answer),
                 Ok(answer) => {
@@ -77,10 +77,11 @@ impl Transport {
         let direct = Route {
             tls: self.tls.clone(),
             limits: LIMITS,
-            ..Route::to(server(url)?)
+            ..Route::direct(url_origin(url)?)
         };
         let proxy = self.proxy.as_ref();
-        let Some(proxy) = proxy.and_then(|proxy| proxy.url_for(&direct.url.host, direct.url.port)) else {
+        let Some(proxy) = proxy.and_then(|proxy| proxy.url_for_host(&direct.url.host, direct.url.port))
+        else {
             return Ok(vec![direct]);
         };
         let proxied = Route {
@@ -88,7 +89,10 @@ impl Transport {
             ..direct.clone()
         };
         Ok(
-            match (self.tries_both(), self.prefers_direct.load(Ordering::Relaxed)) {
+            match (
+                self.tries_direct_and_proxy(),
+                self.prefers_direct.load(Ordering::Relaxed),
+            ) {
                 (false, _) => vec![proxied],
                 (true, false) => vec![proxied, direct],
                 (true, true) => vec![direct, proxied],
@@ -96,13 +100,13 @@ impl Transport {
         )
     }
 
-    fn tries_both(&self) -> bool {
+    fn tries_direct_and_proxy(&self) -> bool {
         self.proxy.as_ref().is_some_and(|proxy| proxy.direct.is_none())
     }
 
     fn record_route(&self, is_direct: bool) {
         let was_direct = self.prefers_direct.swap(is_direct, Ordering::Relaxed);
-        if self.tries_both() && is_direct && !was_direct {
+        if self.tries_direct_and_proxy() && is_direct && !was_direct {
             tracing::warn!(
                 "identity provider is reachable directly but not through RNACOS_HTTP_PROXY; add its host to \
                  RNACOS_NO_PROXY"
@@ -111,16 +115,16 @@ impl Transport {
     }
 }
 
-async fn send_via(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
+async fn send_on_route(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
     let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
-    let answer = timeout(REQUEST_TIMEOUT, client.ask(request)).await;
+    let answer = timeout(REQUEST_TIMEOUT, client.send_and_read(request)).await;
     let answer = answer.map_err(|_| format!("request timed out after {} s", REQUEST_TIMEOUT.as_secs()))?;
     let answer = answer.map_err(|error| error.to_string())?;
     Ok((answer.status().as_u16(), answer.into_body()))
 }
 
 /// The origin of a URL, without the path.
-fn server(url: &str) -> Outcome<Url> {
+fn url_origin(url: &str) -> Outcome<Url> {
     let server = Url::parse(url).map_err(|_| format!("{} is not a valid URL", sanitize_for_log(url)))?;
     Ok(Url {
         prefix: String::new(),

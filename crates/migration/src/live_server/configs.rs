@@ -1,15 +1,15 @@
 //! Reads the configs of a running server, with their gray versions.
 
-use client::{ClientError, is_cipher};
+use client::{ClientError, is_cipher_data_id};
 
 use super::{Kind, Reader};
-use crate::item::{self, Config, Item, Name, Rule, SkippedItem, SourceEvent, Variant};
+use crate::item::{self, Config, GrayVersionItem, Item, Name, Rule, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::skipped;
 use crate::source::Result;
 
 /// Number of attempts to read an encrypted config that is being changed.
-const ATTEMPTS: u32 = 3;
+const ENCRYPTED_READ_ATTEMPTS: u32 = 3;
 
 impl Reader<'_> {
     pub(super) async fn configs(&mut self, namespace: &str) -> Result<()> {
@@ -28,7 +28,7 @@ impl Reader<'_> {
             0 => Ok(()),
             count => {
                 let what = format!("variants of {id} without a formal config ({count})");
-                self.emit(SkippedItem::because(what, "not listed by the source's API"))
+                self.emit(SkippedItem::skip_event(what, "not listed by the source's API"))
                     .await
             }
         }
@@ -36,25 +36,25 @@ impl Reader<'_> {
 
     /// Emits a config and its gray versions. Returns the number of gray versions.
     async fn config(&mut self, name: Name) -> Result<usize> {
-        let (config, was_decrypted) = match self.stored(&name).await {
+        let (config, was_decrypted) = match self.read_stored_config(&name).await {
             Ok(Some(read)) => read,
             // The config was deleted after it was listed.
             Ok(None) => return Ok(0),
             // Nacos lists configs whose names it rejects on read, such as names with spaces.
             Err(ClientError::Refused(why) | ClientError::Conflict(why)) => {
-                if is_cipher(&name.name) {
-                    self.notice(Topic::LeftEncrypted, &name).await?;
+                if is_cipher_data_id(&name.name) {
+                    self.emit_notice(Topic::LeftEncrypted, &name).await?;
                 }
-                self.emit(SkippedItem::failed(format!("config {name}"), why))
+                self.emit(SkippedItem::failure_event(format!("config {name}"), why))
                     .await?;
                 return Ok(0);
             }
             Err(error) => return Err(error.into()),
         };
         if config.is_decrypted {
-            self.notice(Topic::Decrypted, &name).await?;
+            self.emit_notice(Topic::Decrypted, &name).await?;
         }
-        let variants = self.variants(&name).await?;
+        let variants = self.read_gray_versions(&name).await?;
         self.emit(Item::Config(Box::new(Config {
             name: name.clone(),
             content: config.content,
@@ -72,30 +72,30 @@ impl Reader<'_> {
             if it.config.is_decrypted || was_decrypted {
                 let what = format!("variant {} of {name}", it.name);
                 if !self.decrypts {
-                    self.notice(Topic::LeftEncrypted, &what).await?;
-                    self.emit(SkippedItem::failed(
+                    self.emit_notice(Topic::LeftEncrypted, &what).await?;
+                    self.emit(SkippedItem::failure_event(
                         what,
                         "Nacos returns it only in decrypted form",
                     ))
                     .await?;
                     continue;
                 }
-                self.notice(Topic::Decrypted, &what).await?;
+                self.emit_notice(Topic::Decrypted, &what).await?;
                 it.config.attributes.encrypted_data_key = Some(String::new());
             }
-            self.emit(variant(name.clone(), it)).await?;
+            self.emit(gray_version_event(name.clone(), it)).await?;
         }
         Ok(count)
     }
 
     /// The gray versions of a config; `None` if the server does not expose them.
-    async fn variants(&mut self, name: &Name) -> Result<Option<Vec<client::Variant>>> {
+    async fn read_gray_versions(&mut self, name: &Name) -> Result<Option<Vec<client::RemoteGrayVersion>>> {
         if self.kind == Kind::RNacos {
             return Ok(None);
         }
-        match self.client.variants(name.key()).await {
+        match self.client.list_gray_versions(name.key()).await {
             Err(ClientError::Refused(why)) => {
-                self.emit(SkippedItem::failed(format!("variant beta of {name}"), why))
+                self.emit(SkippedItem::failure_event(format!("variant beta of {name}"), why))
                     .await?;
                 Ok(None)
             }
@@ -104,7 +104,7 @@ impl Reader<'_> {
     }
 
     /// Returns a config in the requested form, and whether the server decrypts it for operators.
-    async fn stored(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
+    async fn read_stored_config(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
         let mut attempt = 1;
         loop {
             let Some(config) = self.client.config(name.key()).await? else {
@@ -114,22 +114,22 @@ impl Reader<'_> {
             if self.decrypts {
                 return Ok(Some((config, was_decrypted)));
             }
-            match self.client.encrypted(name.key(), config).await {
-                Err(ClientError::Conflict(_)) if attempt < ATTEMPTS => attempt += 1,
+            match self.client.with_ciphertext(name.key(), config).await {
+                Err(ClientError::Conflict(_)) if attempt < ENCRYPTED_READ_ATTEMPTS => attempt += 1,
                 read => return Ok(Some((read?, was_decrypted))),
             }
         }
     }
 }
 
-fn variant(name: Name, it: client::Variant) -> SourceEvent {
+fn gray_version_event(name: Name, it: client::RemoteGrayVersion) -> SourceEvent {
     let rule = match serde_json::from_value::<Rule>(it.rule) {
         Ok(rule) => rule,
         Err(error) => {
-            return SkippedItem::because(format!("variant {} of {name}", it.name), error.to_string());
+            return SkippedItem::skip_event(format!("variant {} of {name}", it.name), error.to_string());
         }
     };
-    SourceEvent::Item(Item::Variant(Box::new(Variant {
+    SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
         variant: it.name,
         rule,
         config: Config {

@@ -17,7 +17,7 @@ impl Reader<'_> {
             let name = Name::new(namespace, &service.group, &service.name);
             match self.service(&name).await {
                 Err(SourceError::Client(ClientError::Refused(why))) => {
-                    self.emit(SkippedItem::failed(format!("service {name}"), why))
+                    self.emit(SkippedItem::failure_event(format!("service {name}"), why))
                         .await?;
                 }
                 // The service was removed after it was listed.
@@ -40,13 +40,13 @@ impl Reader<'_> {
             let mut topics = if self.is_rnacos {
                 BTreeSet::new()
             } else {
-                topics(&set, &persistent)
+                notice_topics(&set, &persistent)
             };
             if !persistent.is_empty() && !others.is_empty() {
                 topics.insert(Topic::MixedServices);
             }
             for topic in topics {
-                self.notice(topic, name).await?;
+                self.emit_notice(topic, name).await?;
             }
             if !set.is_default() {
                 if set.ephemeral.is_none() && instances.is_empty() {
@@ -65,10 +65,10 @@ impl Reader<'_> {
             } else {
                 let what = format!(
                     "instance {} of {name} in {}",
-                    address::join(&it.ip, &it.port),
+                    address::join_host_port(&it.ip, &it.port),
                     it.cluster
                 );
-                self.emit(SkippedItem::because(
+                self.emit(SkippedItem::skip_event(
                     what,
                     "an instance address can belong to only one cluster",
                 ))
@@ -80,7 +80,7 @@ impl Reader<'_> {
 }
 
 /// Notice topics for Nacos features that the service uses and rnacos may not provide.
-fn topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
+fn notice_topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
     let mut topics = BTreeSet::new();
     for instance in persistent {
         let cluster = set.clusters.get(&instance.cluster).cloned().unwrap_or_default();
@@ -100,8 +100,8 @@ fn topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
 fn persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
     let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
     let Some((port, weight)) = numbers else {
-        return SkippedItem::because(
-            format!("instance {} of {name}", address::join(&it.ip, &it.port)),
+        return SkippedItem::skip_event(
+            format!("instance {} of {name}", address::join_host_port(&it.ip, &it.port)),
             "invalid port or weight",
         );
     };

@@ -27,9 +27,10 @@ const CHANGES_PER_QUERY: usize = 5_000;
 /// Maximum number of changes of a config that are read.
 const CHANGES_MAX: usize = 1_000;
 
-const CONFIGS: &str = "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
+const CONFIG_LIST_QUERY: &str =
+    "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
 /// Newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for each config.
-const CHANGES: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
+const HISTORY_LIST_QUERY: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
      WHERE IFNULL(src_user, '') <> 'nacos_namespace_migrate' ORDER BY nid DESC";
 
 /// Row IDs of a config and its changes.
@@ -56,13 +57,13 @@ impl Reader<'_> {
         let mut bytes = 0;
         for (name, place) in places {
             if page.len() >= CONFIGS_PER_QUERY || bytes + place.bytes > BYTES_PER_QUERY {
-                self.page(std::mem::take(&mut page), &tags).await?;
+                self.read_config_page(std::mem::take(&mut page), &tags).await?;
                 bytes = 0;
             }
             bytes += place.bytes;
             page.insert(name, place);
         }
-        self.page(page, &tags).await
+        self.read_config_page(page, &tags).await
     }
 
     async fn tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
@@ -82,10 +83,10 @@ impl Reader<'_> {
     async fn locate_configs(&mut self) -> Result<BTreeMap<Name, ConfigRows>> {
         let found = self
             .connection
-            .query_fold(CONFIGS, BTreeMap::new(), |mut found, row: Row| {
+            .query_fold(CONFIG_LIST_QUERY, BTreeMap::new(), |mut found, row: Row| {
                 let place = ConfigRows {
-                    id: number(&row, "id"),
-                    bytes: number(&row, "bytes") as usize,
+                    id: number_column(&row, "id"),
+                    bytes: number_column(&row, "bytes") as usize,
                     is_public: text(&row, "tenant_id") == "public",
                     ..ConfigRows::default()
                 };
@@ -96,20 +97,24 @@ impl Reader<'_> {
                 found
             });
         let found = found.await.map_err(|error| mysql_error(&error))?;
-        let found = self.connection.query_fold(CHANGES, found, |mut found, row: Row| {
-            match found.get_mut(&name(&row)) {
-                Some(place) if place.changes.len() < CHANGES_MAX => place.changes.push(number(&row, "nid")),
-                Some(place) => place.dropped += 1,
-                // The config was deleted.
-                None => {}
-            }
-            found
-        });
+        let found = self
+            .connection
+            .query_fold(HISTORY_LIST_QUERY, found, |mut found, row: Row| {
+                match found.get_mut(&name(&row)) {
+                    Some(place) if place.changes.len() < CHANGES_MAX => {
+                        place.changes.push(number_column(&row, "nid"))
+                    }
+                    Some(place) => place.dropped += 1,
+                    // The config was deleted.
+                    None => {}
+                }
+                found
+            });
         found.await.map_err(|error| mysql_error(&error))
     }
 
     /// Reads one page of configs with their history.
-    async fn page(
+    async fn read_config_page(
         &mut self,
         mut places: BTreeMap<Name, ConfigRows>,
         tags: &BTreeMap<Name, Vec<String>>,
@@ -123,7 +128,7 @@ impl Reader<'_> {
             join_ids(&ids)
         );
         let rows = self.rows(query).await?;
-        let sizes = self.sizes(&places).await?;
+        let sizes = self.read_change_sizes(&places).await?;
         let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
         for row in rows {
             let name = name(&row);
@@ -139,11 +144,11 @@ impl Reader<'_> {
             let size = place.keep_newest(&sizes);
             if place.dropped > 0 {
                 let what = format!("oldest versions of {name} ({})", place.dropped);
-                self.emit(SkippedItem::because(what, "the config's history is too large"))
+                self.emit(SkippedItem::skip_event(what, "the config's history is too large"))
                     .await?;
             }
             if bytes > BYTES_PER_QUERY {
-                self.finish(&mut waiting, &mut wanted).await?;
+                self.emit_with_history(&mut waiting, &mut wanted).await?;
                 bytes = 0;
             }
             bytes += size;
@@ -157,7 +162,7 @@ impl Reader<'_> {
                 ..Config::default()
             });
         }
-        self.finish(&mut waiting, &mut wanted).await
+        self.emit_with_history(&mut waiting, &mut wanted).await
     }
 
     async fn rows(&mut self, query: String) -> Result<Vec<Row>> {
@@ -168,7 +173,10 @@ impl Reader<'_> {
     }
 
     /// The content sizes of all changes, by ID.
-    async fn sizes(&mut self, places: &BTreeMap<Name, ConfigRows>) -> Result<BTreeMap<u64, usize>> {
+    async fn read_change_sizes(
+        &mut self,
+        places: &BTreeMap<Name, ConfigRows>,
+    ) -> Result<BTreeMap<u64, usize>> {
         let ids: Vec<u64> = places
             .values()
             .flat_map(|place| &place.changes)
@@ -182,14 +190,14 @@ impl Reader<'_> {
             let rows = self.rows(query).await?;
             sizes.extend(
                 rows.iter()
-                    .map(|row| (number(row, "nid"), number(row, "bytes") as usize)),
+                    .map(|row| (number_column(row, "nid"), number_column(row, "bytes") as usize)),
             );
         }
         Ok(sizes)
     }
 
     /// Emits the pending configs with the selected changes.
-    async fn finish(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
+    async fn emit_with_history(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
         let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
         // Oldest first.
         wanted.sort_unstable();
@@ -248,7 +256,7 @@ impl ConfigRows {
     }
 }
 
-fn number(row: &Row, column: &str) -> u64 {
+fn number_column(row: &Row, column: &str) -> u64 {
     row.get(column).unwrap_or_default()
 }
 

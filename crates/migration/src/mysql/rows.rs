@@ -6,7 +6,7 @@ use crate::item::{Operation, PastChange, Rule};
 use client::Attributes;
 
 /// The text in a column; empty for NULL, and if there is no such column.
-pub(super) fn text(row: &Row, column: &str) -> String {
+pub(super) fn string_column(row: &Row, column: &str) -> String {
     let value = row.get_opt::<Option<String>, _>(column);
     value.and_then(Result::ok).flatten().unwrap_or_default()
 }
@@ -37,26 +37,26 @@ pub(super) fn is_enabled(row: &Row) -> bool {
 /// The attributes except the tags, which have their own table.
 pub(super) fn attributes(row: &Row) -> Attributes {
     Attributes {
-        kind: text(row, "type"),
-        description: text(row, "c_desc"),
-        app: text(row, "app_name"),
+        kind: string_column(row, "type"),
+        description: string_column(row, "c_desc"),
+        app: string_column(row, "app_name"),
         tags: String::new(),
-        purpose: text(row, "c_use"),
-        effect: text(row, "effect"),
-        schema: text(row, "c_schema"),
-        encrypted_data_key: Some(text(row, "encrypted_data_key")),
+        purpose: string_column(row, "c_use"),
+        effect: string_column(row, "effect"),
+        schema: string_column(row, "c_schema"),
+        encrypted_data_key: Some(string_column(row, "encrypted_data_key")),
     }
 }
 
 /// A change to the stable version; `None` if it concerns a gray version or is not UTF-8.
-pub(super) fn change(row: &Row) -> Option<PastChange> {
-    let operation = match text(row, "op_type").trim() {
+pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
+    let operation = match string_column(row, "op_type").trim() {
         "I" => Operation::Insert,
         "U" => Operation::Update,
         "D" => Operation::Delete,
         _ => return None,
     };
-    if text(row, "publish_type") == "gray" {
+    if string_column(row, "publish_type") == "gray" {
         return None;
     }
     Some(PastChange {
@@ -68,13 +68,13 @@ pub(super) fn change(row: &Row) -> Option<PastChange> {
             .and_then(Result::ok)
             .flatten()
             .unwrap_or_default(),
-        user: text(row, "src_user"),
-        ip: text(row, "src_ip"),
+        user: string_column(row, "src_user"),
+        ip: string_column(row, "src_ip"),
     })
 }
 
 /// Name and rule of a gray version.
-pub(super) fn variant_of_table(table: &str, row: &Row) -> Result<(String, Rule), String> {
+pub(super) fn parse_gray_rule(table: &str, row: &Row) -> Result<(String, Rule), String> {
     let rule = |kind: &str, expression: String, priority| Rule {
         kind: kind.to_owned(),
         version: "1.0.0".to_owned(),
@@ -82,15 +82,18 @@ pub(super) fn variant_of_table(table: &str, row: &Row) -> Result<(String, Rule),
         priority,
     };
     match table {
-        "config_info_beta" => Ok(("beta".to_owned(), rule("beta", text(row, "beta_ips"), i32::MAX))),
+        "config_info_beta" => Ok((
+            "beta".to_owned(),
+            rule("beta", string_column(row, "beta_ips"), i32::MAX),
+        )),
         "config_info_tag" => {
-            let tag = text(row, "tag_id");
+            let tag = string_column(row, "tag_id");
             Ok((format!("tag_{tag}"), rule("tag", tag, i32::MAX - 1)))
         }
         _ => {
-            let rule = serde_json::from_str(&text(row, "gray_rule"));
+            let rule = serde_json::from_str(&string_column(row, "gray_rule"));
             let rule = rule.map_err(|error| format!("failed to parse the gray rule: {error}"))?;
-            Ok((text(row, "gray_name"), rule))
+            Ok((string_column(row, "gray_name"), rule))
         }
     }
 }

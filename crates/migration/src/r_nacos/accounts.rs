@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::messages::{ALL_ALLOWED, ALL_DENIED, ENABLED, User};
+use super::messages::{ALL_NAMESPACES_ALLOWED, ALL_NAMESPACES_DENIED, NAMESPACE_LISTS_ENABLED, User};
 use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent};
 use crate::source::{ItemCallback, Result};
 
@@ -42,17 +42,20 @@ impl Accounts {
                     }
                     (true, _) => "the password hash is missing",
                 };
-                each(SkippedItem::because(what(), why))?;
+                each(SkippedItem::skip_event(what(), why))?;
                 continue;
             };
             each(SourceEvent::Item(Item::User(item::User {
                 user: user.name.clone(),
                 password: hash.to_owned(),
             })))?;
-            let (role, permissions) = match self.role_of(user) {
+            let (role, permissions) = match self.role_and_permissions(user) {
                 Ok(found) => found,
                 Err(why) => {
-                    each(SkippedItem::because(format!("permissions of {}", user.name), why))?;
+                    each(SkippedItem::skip_event(
+                        format!("permissions of {}", user.name),
+                        why,
+                    ))?;
                     continue;
                 }
             };
@@ -71,7 +74,10 @@ impl Accounts {
     }
 
     /// The role of a user and its permissions.
-    fn role_of(&self, user: &User) -> std::result::Result<(String, Vec<Permission>), &'static str> {
+    fn role_and_permissions(
+        &self,
+        user: &User,
+    ) -> std::result::Result<(String, Vec<Permission>), &'static str> {
         let has = |role: &str| user.roles.iter().any(|one| one == role);
         let (shared, action) = if has("0") {
             return Ok((ADMINISTRATOR.to_owned(), Vec::new()));
@@ -92,7 +98,7 @@ impl Accounts {
             resource: format!("{namespace}:*:*"),
             action: action.to_owned(),
         };
-        match self.scope_of(user) {
+        match self.namespace_scope(user) {
             Scope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
             Scope::Some(namespaces) if namespaces.is_empty() => {
                 Err("the user has no access to any namespace")
@@ -105,7 +111,7 @@ impl Accounts {
         }
     }
 
-    fn scope_of(&self, user: &User) -> Scope {
+    fn namespace_scope(&self, user: &User) -> Scope {
         let flags = user.flags.unwrap_or_default();
         let ids = |list: &[String]| -> BTreeSet<String> {
             let ids = list
@@ -113,14 +119,14 @@ impl Accounts {
                 .map(|id| item::default_as_public(item::default_as_empty(id)));
             ids.map(str::to_owned).collect()
         };
-        if flags & ENABLED == 0 {
+        if flags & NAMESPACE_LISTS_ENABLED == 0 {
             return Scope::All;
         }
-        if flags & ALL_DENIED != 0 {
+        if flags & ALL_NAMESPACES_DENIED != 0 {
             return Scope::Some(BTreeSet::new());
         }
         let denied = ids(&user.denied);
-        if flags & ALL_ALLOWED == 0 {
+        if flags & ALL_NAMESPACES_ALLOWED == 0 {
             return Scope::Some(ids(&user.allowed).difference(&denied).cloned().collect());
         }
         if denied.is_empty() {

@@ -6,7 +6,7 @@ use client::http::Route;
 use client::{ClientError, Credentials, Transport};
 
 /// The route's path, alongside the Nacos routes.
-const BACKUP: &str = "/backup";
+const BACKUP_ROUTE_PATH: &str = "/backup";
 
 /// Number of bytes that are written at a time.
 const WRITE_CHUNK_BYTES: usize = 1 << 20;
@@ -24,12 +24,12 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     let mut route = route.clone();
     "/rnacos".clone_into(&mut route.url.prefix);
     let mut transport = Transport::with_route(route, Credentials::None)?;
-    let mut streamed = match transport.stream(BACKUP, &[("token", token)]).await? {
+    let mut streamed = match transport.stream(BACKUP_ROUTE_PATH, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(answer) => {
             let why = format!(
                 "cannot download from r-nacos; it gives no backup: {}",
-                answer.text()
+                answer.body_text()
             );
             return Err(ClientError::Refused(why));
         }

@@ -20,36 +20,37 @@ const INDEX_HEAD_BYTES: u64 = 8;
 ///
 /// # Errors
 /// The directory is not an r-nacos data directory, r-nacos is running on it, or a file is corrupt.
-pub fn read_data_dir(folder: &Path, each: ItemCallback<'_>) -> Result<()> {
-    let _lock = lock(folder)?;
-    read_data_dir_unlocked(folder, each)
+pub fn read_data_dir(dir: &Path, each: ItemCallback<'_>) -> Result<()> {
+    let _lock = lock(dir)?;
+    read_data_dir_unlocked(dir, each)
 }
 
 /// Reads a copy of a data directory, without taking the lock.
-pub(super) fn read_data_dir_unlocked(folder: &Path, each: ItemCallback<'_>) -> Result<()> {
-    let index_file = folder.join("index");
+pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Result<()> {
+    let index_file = dir.join("index");
     let index = messages(&index_file, INDEX_HEAD_BYTES)?.next();
-    let index = index.ok_or_else(|| broken(&index_file, &"the file is empty"))??;
-    let index = RaftIndex::decode(&*index).map_err(|error| broken(&index_file, &error))?;
+    let index = index.ok_or_else(|| corrupt_file_error(&index_file, &"the file is empty"))??;
+    let index = RaftIndex::decode(&*index).map_err(|error| corrupt_file_error(&index_file, &error))?;
     let mut replay = Replay::default();
     let mut last = 0;
     if let Some(newest) = index.snapshots.last() {
-        let file = folder.join(format!("snapshot_{}", newest.id));
+        let file = dir.join(format!("snapshot_{}", newest.id));
         let mut found = messages(&file, 0)?;
         let head = found
             .next()
-            .ok_or_else(|| broken(&file, &"the file is empty"))??;
-        let head = SnapshotHeader::decode(&*head).map_err(|error| broken(&file, &error))?;
+            .ok_or_else(|| corrupt_file_error(&file, &"the file is empty"))??;
+        let head = SnapshotHeader::decode(&*head).map_err(|error| corrupt_file_error(&file, &error))?;
         last = head.last_index;
         for record in found {
-            let record = SnapshotRecord::decode(&*record?).map_err(|error| broken(&file, &error))?;
+            let record =
+                SnapshotRecord::decode(&*record?).map_err(|error| corrupt_file_error(&file, &error))?;
             replay.put(&record.table, record.key, record.value)?;
         }
     }
     for log in index.logs.iter().filter(|log| !log.is_removed) {
-        let file = folder.join(format!("log_{}", log.id));
+        let file = dir.join(format!("log_{}", log.id));
         for record in messages(&file, LOG_HEAD_BYTES)? {
-            let record = LogRecord::decode(&*record?).map_err(|error| broken(&file, &error))?;
+            let record = LogRecord::decode(&*record?).map_err(|error| corrupt_file_error(&file, &error))?;
             if record.index > last {
                 replay.apply(&record.value)?;
                 last = record.index;
@@ -58,14 +59,14 @@ pub(super) fn read_data_dir_unlocked(folder: &Path, each: ItemCallback<'_>) -> R
     }
     let mut records = RecordConverter::default();
     for ((table, key), value) in &replay.records {
-        records.take(table, key, value, each)?;
+        records.convert_record(table, key, value, each)?;
     }
     records.finish(each)
 }
 
 /// Takes the lock that a running r-nacos holds.
-fn lock(folder: &Path) -> Result<File> {
-    let path = folder.join("db_lock");
+fn lock(dir: &Path) -> Result<File> {
+    let path = dir.join("db_lock");
     let file = File::open(&path).map_err(|error| {
         SourceError::Unreadable(format!(
             "not an r-nacos data directory: {}: {error}",
@@ -76,7 +77,7 @@ fn lock(folder: &Path) -> Result<File> {
         Ok(()) => Ok(file),
         Err(_) => Err(SourceError::Unreadable(format!(
             "{} is in use by a running r-nacos; stop it, or import a copy of the directory",
-            folder.display()
+            dir.display()
         ))),
     }
 }
@@ -89,6 +90,6 @@ fn messages(path: &Path, from: u64) -> Result<impl Iterator<Item = Result<Vec<u8
     Ok(frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::file(&path))))
 }
 
-fn broken(path: &Path, why: &dyn std::fmt::Display) -> SourceError {
+fn corrupt_file_error(path: &Path, why: &dyn std::fmt::Display) -> SourceError {
     SourceError::Unreadable(format!("{}: {why}", path.display()))
 }

@@ -9,7 +9,7 @@ use super::transfer::{MAGIC, read_transfer};
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// The first bytes of an SQLite file.
-const SQLITE: &[u8] = b"SQLite format 3\0";
+const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 
 /// Reads a transfer file, an SQLite file created by `data-to-sqlite`, or an archive of a data directory.
 ///
@@ -23,7 +23,7 @@ pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     if head.starts_with(MAGIC) {
         return read_transfer(file, each);
     }
-    if head.starts_with(SQLITE) {
+    if head.starts_with(SQLITE_MAGIC) {
         #[cfg(feature = "sqlite")]
         return super::sqlite::read_sqlite(path, each);
         #[cfg(not(feature = "sqlite"))]

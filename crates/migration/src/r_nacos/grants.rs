@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use super::messages::{ALL_ALLOWED, ENABLED};
+use super::messages::{ALL_NAMESPACES_ALLOWED, NAMESPACE_LISTS_ENABLED};
 use crate::item::{Permission, Role, User, default_as_empty};
 
 /// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
 /// Wildcard for all namespaces in the resource of a permission.
-const ALL: &str = "*";
+const ALL_NAMESPACES_WILDCARD: &str = "*";
 
 /// Users, their roles, and the permissions of those roles.
 #[derive(Debug, Default)]
@@ -31,10 +31,13 @@ impl Grants {
     }
 
     /// The r-nacos role, the flags, and the IDs of the namespaces that the user may access.
-    pub(super) fn of(&self, user: &str) -> Result<(&'static str, u32, Vec<String>), String> {
+    pub(super) fn r_nacos_access_for_user(
+        &self,
+        user: &str,
+    ) -> Result<(&'static str, u32, Vec<String>), String> {
         let roles: Vec<_> = self.roles.iter().filter(|role| role.user == user).collect();
         if roles.iter().any(|role| role.role == ADMINISTRATOR) {
-            return Ok(("0", ENABLED | ALL_ALLOWED, Vec::new()));
+            return Ok(("0", NAMESPACE_LISTS_ENABLED | ALL_NAMESPACES_ALLOWED, Vec::new()));
         }
         let mut namespaces: BTreeMap<&str, (bool, bool)> = BTreeMap::new();
         for permission in &self.permissions {
@@ -42,7 +45,7 @@ impl Grants {
                 continue;
             }
             let whole = permission.resource.strip_suffix(":*:*");
-            let namespace = whole.filter(|id| *id == ALL || !id.contains(['*', ':']));
+            let namespace = whole.filter(|id| *id == ALL_NAMESPACES_WILDCARD || !id.contains(['*', ':']));
             let Some(namespace) = namespace else {
                 let Permission { resource, action, .. } = permission;
                 return Err(format!(
@@ -53,11 +56,11 @@ impl Grants {
             may.0 |= permission.action.contains('r');
             may.1 |= permission.action.contains('w');
         }
-        let everywhere = namespaces.get(ALL).copied();
+        let everywhere = namespaces.get(ALL_NAMESPACES_WILDCARD).copied();
         // A global permission does not need to be repeated for a namespace.
         namespaces.retain(|id, may| {
             let (reads, writes) = everywhere.unwrap_or_default();
-            *id == ALL || (may.0 && !reads) || (may.1 && !writes)
+            *id == ALL_NAMESPACES_WILDCARD || (may.0 && !reads) || (may.1 && !writes)
         });
         let mut kinds: Vec<_> = namespaces.values().copied().collect();
         kinds.dedup();
@@ -68,8 +71,12 @@ impl Grants {
             _ => return Err("r-nacos has no role with these permissions".to_owned()),
         };
         Ok(match everywhere {
-            Some(_) => (role, ENABLED | ALL_ALLOWED, Vec::new()),
-            None => (role, ENABLED, namespaces.into_keys().map(str::to_owned).collect()),
+            Some(_) => (role, NAMESPACE_LISTS_ENABLED | ALL_NAMESPACES_ALLOWED, Vec::new()),
+            None => (
+                role,
+                NAMESPACE_LISTS_ENABLED,
+                namespaces.into_keys().map(str::to_owned).collect(),
+            ),
         })
     }
 }
@@ -95,10 +102,16 @@ mod tests {
                     user: "anna".to_owned(),
                 }],
             };
-            grants.of("anna").map_err(drop)
+            grants.r_nacos_access_for_user("anna").map_err(drop)
         };
-        let some = |role, ids: &[&str]| Ok((role, ENABLED, ids.iter().map(|id| (*id).to_owned()).collect()));
-        let all = |role| Ok((role, ENABLED | ALL_ALLOWED, Vec::new()));
+        let some = |role, ids: &[&str]| {
+            Ok((
+                role,
+                NAMESPACE_LISTS_ENABLED,
+                ids.iter().map(|id| (*id).to_owned()).collect(),
+            ))
+        };
+        let all = |role| Ok((role, NAMESPACE_LISTS_ENABLED | ALL_NAMESPACES_ALLOWED, Vec::new()));
         for (permissions, expected) in [
             (&[("*:*:*", "rw")][..], all("1")),
             (&[("*:*:*", "r")], all("2")),

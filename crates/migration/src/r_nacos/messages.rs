@@ -148,7 +148,7 @@ pub(super) struct User {
     pub(super) roles: Vec<String>,
     #[prost(string, optional, tag = "9")]
     pub(super) password_hash: Option<String>,
-    /// Bit flags for namespace access; see `ENABLED` and the constants after it.
+    /// Bit flags for namespace access; see `NAMESPACE_LISTS_ENABLED` and the constants after it.
     #[prost(uint32, optional, tag = "10")]
     pub(super) flags: Option<u32>,
     #[prost(string, repeated, tag = "11")]
@@ -161,11 +161,11 @@ pub(super) struct User {
 }
 
 /// The namespace allow and deny lists are in effect.
-pub(super) const ENABLED: u32 = 1;
+pub(super) const NAMESPACE_LISTS_ENABLED: u32 = 1;
 /// All namespaces are allowed, regardless of the list.
-pub(super) const ALL_ALLOWED: u32 = 2;
+pub(super) const ALL_NAMESPACES_ALLOWED: u32 = 2;
 /// All namespaces are denied.
-pub(super) const ALL_DENIED: u32 = 4;
+pub(super) const ALL_NAMESPACES_DENIED: u32 = 4;
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Instance {

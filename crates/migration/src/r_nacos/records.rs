@@ -13,7 +13,7 @@ use domain::model::address;
 const INTERNAL_TABLES: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
 
 /// ID of the marker namespace with which r-nacos records that it has read older data.
-const SYNC_MARK: &str = "__already_sync";
+const ALREADY_SYNCED_NAMESPACE_ID: &str = "__already_sync";
 
 /// Separates the parts of a config's key.
 const SEPARATOR: char = '\u{2}';
@@ -40,7 +40,13 @@ impl RecordConverter {
     ///
     /// # Errors
     /// The record cannot be decoded, or `each` stops the read.
-    pub fn take(&mut self, table: &str, key: &[u8], value: &[u8], each: ItemCallback<'_>) -> Result<()> {
+    pub fn convert_record(
+        &mut self,
+        table: &str,
+        key: &[u8],
+        value: &[u8],
+        each: ItemCallback<'_>,
+    ) -> Result<()> {
         match table {
             "T_CONFIG" => config(key, read(table, value)?, each),
             "T_NAMESPACE" => self.namespace(key, read(table, value)?, each),
@@ -76,13 +82,13 @@ impl RecordConverter {
         self.accounts.finish(each)?;
         if self.mcp > 0 {
             let what = format!("MCP servers and tools ({})", self.mcp);
-            each(SkippedItem::because(
+            each(SkippedItem::skip_event(
                 what,
                 "rnacos cannot import them from r-nacos",
             ))?;
         }
         for table in self.unknown {
-            each(SkippedItem::because(
+            each(SkippedItem::skip_event(
                 format!("table {table}"),
                 "not supported by this version of rnacos",
             ))?;
@@ -96,7 +102,7 @@ impl RecordConverter {
         } else {
             row.id
         };
-        if item::default_as_empty(&id).is_empty() || id == SYNC_MARK {
+        if item::default_as_empty(&id).is_empty() || id == ALREADY_SYNCED_NAMESPACE_ID {
             return Ok(());
         }
         self.accounts.namespaces.push(id.clone());
@@ -135,7 +141,7 @@ fn config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
     each(SourceEvent::Item(Item::Config(Box::new(item::Config {
         name,
         content: row.content,
-        history: changes(row.versions, &attributes),
+        history: versions_to_changes(row.versions, &attributes),
         has_no_beta: false,
         attributes,
     }))))
@@ -143,7 +149,7 @@ fn config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
 
 /// Converts versions into changes. r-nacos stores versions, each with its author. Nacos and rnacos store changes, which
 /// pair the author of an update with the previous content.
-fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
+fn versions_to_changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
     for version in versions {
@@ -169,12 +175,15 @@ fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
 
 fn instance(row: Instance) -> SourceEvent {
     let name = Name::new(&row.namespace, &row.group, &row.service);
-    let shown = format!("instance {} of {name}", address::join(&row.ip, row.port));
+    let shown = format!(
+        "instance {} of {name}",
+        address::join_host_port(&row.ip, row.port)
+    );
     let Ok(port) = u16::try_from(row.port) else {
-        return SkippedItem::because(shown, "invalid port");
+        return SkippedItem::skip_event(shown, "invalid port");
     };
     if row.ephemeral {
-        return SkippedItem::because(shown, "ephemeral instances are registered by their applications");
+        return SkippedItem::skip_event(shown, "ephemeral instances are registered by their applications");
     }
     SourceEvent::Item(Item::Instance(item::Instance {
         name,
@@ -184,7 +193,7 @@ fn instance(row: Instance) -> SourceEvent {
             .unwrap_or("DEFAULT".to_owned()),
         ip: row.ip,
         port,
-        weight: weight(row.weight),
+        weight: weight_to_f64(row.weight),
         enabled: row.enabled,
         healthy: row.healthy,
         metadata: row.metadata.into_iter().collect(),
@@ -192,7 +201,7 @@ fn instance(row: Instance) -> SourceEvent {
 }
 
 /// Converts via the shortest decimal representation, so that 0.1 does not become 0.10000000149011612.
-fn weight(weight: f32) -> f64 {
+fn weight_to_f64(weight: f32) -> f64 {
     let weight = weight.to_string().parse().ok();
     weight.filter(|weight: &f64| weight.is_finite()).unwrap_or(1.0)
 }

@@ -10,9 +10,9 @@ use super::messages::{Config, Instance, Namespace, VERSIONS_MAX, Version};
 use crate::source::{Result, SourceError};
 
 /// Names of the tables that have dedicated entry types in the log.
-const CONFIGS: &str = "T_CONFIG";
-const NAMESPACES: &str = "T_NAMESPACE";
-const INSTANCES: &str = "T_NAMING_INSTANCE";
+const CONFIG_TABLE: &str = "T_CONFIG";
+const NAMESPACE_TABLE: &str = "T_NAMESPACE";
+const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
 /// The records at a given log position.
 #[derive(Debug, Default)]
@@ -90,7 +90,7 @@ impl Replay {
     pub(super) fn put(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> Result<()> {
         let key = match table {
             // Instance records have no key of their own.
-            INSTANCES => {
+            INSTANCE_TABLE => {
                 let instance = Instance::decode_length_delimited(&*value)
                     .map_err(|error| corrupt_entry_error(&error))?;
                 instance_key(&instance)
@@ -112,11 +112,11 @@ impl Replay {
                 "ConfigSet" => self.set_config(read(data)?)?,
                 "ConfigFullValue" => {
                     let KeyAndValue { key, value } = read(data)?;
-                    self.records.insert((CONFIGS.to_owned(), key), value);
+                    self.records.insert((CONFIG_TABLE.to_owned(), key), value);
                 }
                 "ConfigRemove" => {
                     let ConfigRemove { key } = read(data)?;
-                    self.remove(CONFIGS, key.into_bytes());
+                    self.remove(CONFIG_TABLE, key.into_bytes());
                 }
                 "TableManagerReq" => self.change_table(data)?,
                 "NamespaceReq" => self.change_namespace(data)?,
@@ -132,7 +132,7 @@ impl Replay {
     }
 
     fn set_config(&mut self, set: ConfigSet) -> Result<()> {
-        let place = (CONFIGS.to_owned(), set.key.into_bytes());
+        let place = (CONFIG_TABLE.to_owned(), set.key.into_bytes());
         let known = self
             .records
             .get(&place)
@@ -175,7 +175,7 @@ impl Replay {
 
     fn change_namespace(&mut self, data: &Value) -> Result<()> {
         if let Some(deleted) = data.pointer("/Delete/id").and_then(Value::as_str) {
-            self.remove(NAMESPACES, deleted.as_bytes().to_vec());
+            self.remove(NAMESPACE_TABLE, deleted.as_bytes().to_vec());
             return Ok(());
         }
         let Some((name, set)) = ["AddOnly", "Update", "Set"]
@@ -185,7 +185,7 @@ impl Replay {
             return Ok(());
         };
         let set: NamespaceParam = read(set)?;
-        let place = (NAMESPACES.to_owned(), set.namespace_id.clone().into_bytes());
+        let place = (NAMESPACE_TABLE.to_owned(), set.namespace_id.clone().into_bytes());
         let known = self
             .records
             .get(&place)
@@ -193,8 +193,8 @@ impl Replay {
             .transpose();
         let known = known.map_err(|error| corrupt_entry_error(&error))?;
         let is_ignored = match name {
-            "AddOnly" => known.is_some() || !self.is_used(&set.namespace_id),
-            "Update" => known.is_none() && !self.is_used(&set.namespace_id),
+            "AddOnly" => known.is_some() || !self.is_namespace_used(&set.namespace_id),
+            "Update" => known.is_none() && !self.is_namespace_used(&set.namespace_id),
             _ => false,
         };
         if is_ignored {
@@ -212,7 +212,7 @@ impl Replay {
 
     /// Whether a namespace has a config or an instance. r-nacos treats such a namespace as existing, even if it was
     /// never created.
-    fn is_used(&self, namespace: &str) -> bool {
+    fn is_namespace_used(&self, namespace: &str) -> bool {
         let own = format!("\u{2}{namespace}").into_bytes();
         let rows = |table: &str| {
             let first = (table.to_owned(), Vec::new());
@@ -223,8 +223,8 @@ impl Replay {
         let of_config =
             |key: &[u8]| key.iter().filter(|byte| **byte == 2).count() == 2 && key.ends_with(&own);
         let start = format!("{namespace}\0").into_bytes();
-        rows(CONFIGS).any(|((_, key), _)| of_config(key))
-            || rows(INSTANCES).any(|((_, key), _)| key.starts_with(&start))
+        rows(CONFIG_TABLE).any(|((_, key), _)| of_config(key))
+            || rows(INSTANCE_TABLE).any(|((_, key), _)| key.starts_with(&start))
     }
 
     fn change_instance(&mut self, data: &Value) -> Result<()> {
@@ -241,7 +241,7 @@ impl Replay {
                 service: key.service_name,
                 ..Instance::default()
             };
-            self.remove(INSTANCES, instance_key(&row));
+            self.remove(INSTANCE_TABLE, instance_key(&row));
             return Ok(());
         }
         let set = ["RegisterInstance", "UpdateInstance"]
@@ -262,7 +262,7 @@ impl Replay {
             service: set.service_name,
             cluster: set.cluster_name,
         };
-        let place = (INSTANCES.to_owned(), instance_key(&row));
+        let place = (INSTANCE_TABLE.to_owned(), instance_key(&row));
         self.records.insert(place, row.encode_length_delimited_to_vec());
         Ok(())
     }
@@ -305,7 +305,10 @@ mod tests {
             replay.apply(entry.as_bytes()).expect("an entry");
         }
         let namespaces = |replay: &Replay| {
-            let names = replay.records.keys().filter(|(table, _)| table == NAMESPACES);
+            let names = replay
+                .records
+                .keys()
+                .filter(|(table, _)| table == NAMESPACE_TABLE);
             names.map(|(_, id)| id.clone()).collect::<Vec<_>>()
         };
         assert!(namespaces(&replay).is_empty());

@@ -13,12 +13,12 @@ use super::records::RecordConverter;
 use crate::item::SkippedItem;
 use crate::source::{ItemCallback, Result, SourceError};
 
-const CONFIGS: &str =
+const CONFIGS_QUERY: &str =
     "SELECT data_id, group_id, tenant_id, content, config_type, config_desc FROM tb_config ORDER BY id";
-const VERSIONS: &str = "SELECT id, content, last_time, op_user FROM tb_config_history \
+const VERSIONS_QUERY: &str = "SELECT id, content, last_time, op_user FROM tb_config_history \
     WHERE data_id IS ?1 AND group_id IS ?2 AND tenant_id IS ?3 ORDER BY id";
-const NAMESPACES: &str = "SELECT tenant_id, tenant_name FROM tb_tenant ORDER BY id";
-const USERS: &str = "SELECT username, nickname, password_hash, enabled, roles FROM tb_user ORDER BY id";
+const NAMESPACES_QUERY: &str = "SELECT tenant_id, tenant_name FROM tb_tenant ORDER BY id";
+const USERS_QUERY: &str = "SELECT username, nickname, password_hash, enabled, roles FROM tb_user ORDER BY id";
 
 /// Reads an r-nacos SQLite file.
 ///
@@ -28,27 +28,32 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let database = Connection::open_with_flags(path, flags).map_err(sqlite_error)?;
     let mut records = RecordConverter::without_scopes();
-    let mut versions = database.prepare(VERSIONS).map_err(sqlite_error)?;
-    rows(&database, CONFIGS, |row| {
+    let mut versions = database.prepare(VERSIONS_QUERY).map_err(sqlite_error)?;
+    for_each_row(&database, CONFIGS_QUERY, |row| {
         let config = Config {
-            content: text(row, 3)?,
+            content: string_column(row, 3)?,
             versions: self::versions(&mut versions, row)?,
             kind: row.get(4).map_err(sqlite_error)?,
             description: row.get(5).map_err(sqlite_error)?,
         };
-        let key = [text(row, 0)?, text(row, 1)?, text(row, 2)?].join("\u{2}");
+        let key = [
+            string_column(row, 0)?,
+            string_column(row, 1)?,
+            string_column(row, 2)?,
+        ]
+        .join("\u{2}");
         records.take("T_CONFIG", key.as_bytes(), &config.encode_to_vec(), each)
     })?;
-    rows(&database, NAMESPACES, |row| {
+    for_each_row(&database, NAMESPACES_QUERY, |row| {
         let namespace = Namespace {
-            id: text(row, 0)?,
-            name: text(row, 1)?,
+            id: string_column(row, 0)?,
+            name: string_column(row, 1)?,
             kind: String::new(),
         };
         records.take("T_NAMESPACE", b"", &namespace.encode_to_vec(), each)
     })?;
     let mut users = 0;
-    rows(&database, USERS, |row| {
+    for_each_row(&database, USERS_QUERY, |row| {
         users += 1;
         let user = user(row)?;
         records.take("T_USER", user.name.as_bytes(), &user.encode_to_vec(), each)
@@ -61,7 +66,7 @@ pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
              instead",
         ))?;
     }
-    each(SkippedItem::because(
+    each(SkippedItem::skip_event(
         "persistent instances",
         "not included in SQLite files; use a transfer file",
     ))?;
@@ -79,7 +84,7 @@ fn versions(statement: &mut Statement<'_>, config: &Row<'_>) -> Result<Vec<Versi
         let id: i64 = row.get(0).map_err(sqlite_error)?;
         versions.push(Version {
             id: u64::try_from(id).unwrap_or_default(),
-            content: text(row, 1)?,
+            content: string_column(row, 1)?,
             at_ms: row
                 .get::<_, Option<i64>>(2)
                 .map_err(sqlite_error)?
@@ -91,15 +96,15 @@ fn versions(statement: &mut Statement<'_>, config: &Row<'_>) -> Result<Vec<Versi
 }
 
 fn user(row: &Row<'_>) -> Result<User> {
-    let name = text(row, 0)?;
-    let roles = serde_json::from_str(&text(row, 4)?);
+    let name = string_column(row, 0)?;
+    let roles = serde_json::from_str(&string_column(row, 4)?);
     let roles = roles.map_err(|error| {
         SourceError::Unreadable(format!("failed to parse the roles of user {name}: {error}"))
     })?;
     Ok(User {
-        nickname: text(row, 1)?,
+        nickname: string_column(row, 1)?,
         password_hash: row.get(2).map_err(sqlite_error)?,
-        is_enabled: text(row, 3)? == "true",
+        is_enabled: string_column(row, 3)? == "true",
         roles,
         name,
         ..User::default()
@@ -107,7 +112,11 @@ fn user(row: &Row<'_>) -> Result<User> {
 }
 
 /// Calls `each` for every row of a query.
-fn rows(database: &Connection, query: &str, mut each: impl FnMut(&Row<'_>) -> Result<()>) -> Result<()> {
+fn for_each_row(
+    database: &Connection,
+    query: &str,
+    mut each: impl FnMut(&Row<'_>) -> Result<()>,
+) -> Result<()> {
     let mut statement = database.prepare(query).map_err(sqlite_error)?;
     let mut rows = statement.query(()).map_err(sqlite_error)?;
     while let Some(row) = rows.next().map_err(sqlite_error)? {
@@ -117,7 +126,7 @@ fn rows(database: &Connection, query: &str, mut each: impl FnMut(&Row<'_>) -> Re
 }
 
 /// The text in a column; empty for NULL.
-fn text(row: &Row<'_>, column: usize) -> Result<String> {
+fn string_column(row: &Row<'_>, column: usize) -> Result<String> {
     let text: Option<String> = row.get(column).map_err(sqlite_error)?;
     Ok(text.unwrap_or_default())
 }

@@ -9,14 +9,17 @@ use super::data_dir::read_data_dir_unlocked;
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// Magic bytes of a `gzip` file.
-const GZIP: &[u8] = &[0x1f, 0x8b];
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
 /// Offset and value of the magic string in a tar header.
-const TAR: (usize, &[u8]) = (257, b"ustar");
+const TAR_MAGIC: (usize, &[u8]) = (257, b"ustar");
 
 /// Whether a file that starts with these bytes is an archive.
 pub(super) fn is_tarball(head: &[u8]) -> bool {
-    head.starts_with(GZIP) || head.get(TAR.0..).is_some_and(|rest| rest.starts_with(TAR.1))
+    head.starts_with(GZIP_MAGIC)
+        || head
+            .get(TAR_MAGIC.0..)
+            .is_some_and(|rest| rest.starts_with(TAR_MAGIC.1))
 }
 
 /// Extracts the files of a data directory into a temporary directory and reads them there.
@@ -26,8 +29,8 @@ pub(super) fn is_tarball(head: &[u8]) -> bool {
 pub(super) fn read_tarball(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<()> {
     let broken =
         |error: io::Error| SourceError::Unreadable(format!("failed to extract the archive: {error}"));
-    let folder = tempfile::tempdir().map_err(broken)?;
-    let is_gzip = file.fill_buf().map_err(broken)?.starts_with(GZIP);
+    let dir = tempfile::tempdir().map_err(broken)?;
+    let is_gzip = file.fill_buf().map_err(broken)?.starts_with(GZIP_MAGIC);
     let unpacked: Box<dyn Read> = if is_gzip {
         Box::new(MultiGzDecoder::new(file))
     } else {
@@ -49,7 +52,7 @@ pub(super) fn read_tarball(mut file: impl BufRead, each: ItemCallback<'_>) -> Re
         let target = OpenOptions::new()
             .write(true)
             .create_new(true)
-            .open(folder.path().join(name));
+            .open(dir.path().join(name));
         let mut target = match target {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 let why = "the archive contains multiple data directories; extract it and import one of them";
@@ -63,7 +66,7 @@ pub(super) fn read_tarball(mut file: impl BufRead, each: ItemCallback<'_>) -> Re
         let why = "the archive contains no r-nacos data directory";
         return Err(SourceError::Unreadable(why.to_owned()));
     }
-    read_data_dir_unlocked(folder.path(), each)
+    read_data_dir_unlocked(dir.path(), each)
 }
 
 /// Whether the import needs this file of the data directory.

@@ -21,8 +21,8 @@ pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<(
         SourceError::Unreadable(format!("the transfer file is corrupted: {why}"))
     };
     let mut magic = [0; MAGIC.len()];
-    let begun = file.read_exact(&mut magic);
-    if begun.is_err() || magic != *MAGIC {
+    let started = file.read_exact(&mut magic);
+    if started.is_err() || magic != *MAGIC {
         let why = "not an r-nacos transfer file";
         return Err(SourceError::Unreadable(why.to_owned()));
     }
@@ -40,7 +40,7 @@ pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<(
     for record in messages {
         let record = TransferRecord::decode(&*record?).map_err(|error| broken(&error))?;
         let table = tables.get(&record.table_id).unwrap_or(&record.table);
-        records.take(table, &record.key, &record.value, each)?;
+        records.convert_record(table, &record.key, &record.value, each)?;
     }
     records.finish(each)
 }

@@ -14,11 +14,11 @@ use crate::item::{self, Item, Operation, SkippedItem, default_as_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 
 /// The tables of the file. Records refer to them by their 1-based index in this array.
-const TABLES: [&str; 4] = [CONFIGS, NAMESPACES, USERS, INSTANCES];
-const CONFIGS: &str = "T_CONFIG";
-const NAMESPACES: &str = "T_NAMESPACE";
-const USERS: &str = "T_USER";
-const INSTANCES: &str = "T_NAMING_INSTANCE";
+const TABLES: [&str; 4] = [CONFIG_TABLE, NAMESPACE_TABLE, USER_TABLE, INSTANCE_TABLE];
+const CONFIG_TABLE: &str = "T_CONFIG";
+const NAMESPACE_TABLE: &str = "T_NAMESPACE";
+const USER_TABLE: &str = "T_USER";
+const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
 /// Kind of a user-created namespace.
 const USER_CREATED_KIND: &str = "2";
@@ -84,7 +84,7 @@ impl<W: Write> TransferWriter<W> {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn take(&mut self, item: Item) -> io::Result<Option<ItemWriteResult>> {
+    pub fn write_item(&mut self, item: Item) -> io::Result<Option<ItemWriteResult>> {
         let what = item.label();
         let left = |why: &str| ItemWriteResult::Left(skipped_item(what, why));
         Ok(Some(match item {
@@ -95,7 +95,7 @@ impl<W: Write> TransferWriter<W> {
             Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED),
             Item::Config(it) => self.config(*it)?,
             Item::Variant(_) => left("r-nacos does not support gray releases"),
-            Item::Resource(_) => left(super::NO_RESOURCES),
+            Item::Resource(_) => left(super::PROMPTS_AND_SKILLS_UNSUPPORTED),
             Item::Service(_) => left("r-nacos does not store service settings"),
             Item::Instance(it) => {
                 let address = (it.name.clone(), it.ip.clone(), it.port);
@@ -137,7 +137,7 @@ impl<W: Write> TransferWriter<W> {
         }
         for item::User { user, password } in std::mem::take(&mut self.grants.users) {
             let shown = format!("user {user}");
-            let written = match self.grants.of(&user) {
+            let written = match self.grants.r_nacos_access_for_user(&user) {
                 Ok((role, flags, allowed)) => {
                     let row = User {
                         name: user.clone(),
@@ -152,7 +152,7 @@ impl<W: Write> TransferWriter<W> {
                         ..User::default()
                     };
                     let lost = self.grants.has_own_roles(&user).then_some("its role names");
-                    self.record(USERS, user.into_bytes(), row.encode_to_vec())?;
+                    self.record(USER_TABLE, user.into_bytes(), row.encode_to_vec())?;
                     ItemWriteResult::Without(lost.into_iter().collect())
                 }
                 Err(why) => ItemWriteResult::Left(skipped_item(shown.clone(), &why)),
@@ -176,7 +176,7 @@ impl<W: Write> TransferWriter<W> {
             name: it.name,
             kind: USER_CREATED_KIND.to_owned(),
         };
-        self.record(NAMESPACES, it.id.into_bytes(), row.encode_to_vec())?;
+        self.record(NAMESPACE_TABLE, it.id.into_bytes(), row.encode_to_vec())?;
         Ok(ItemWriteResult::Without(lost))
     }
 
@@ -204,7 +204,7 @@ impl<W: Write> TransferWriter<W> {
             kind: given(kept.kind),
             description: given(kept.description),
         };
-        self.record(CONFIGS, key.into_bytes(), row.encode_to_vec())?;
+        self.record(CONFIG_TABLE, key.into_bytes(), row.encode_to_vec())?;
         Ok(ItemWriteResult::Without(lost))
     }
 
@@ -223,7 +223,7 @@ impl<W: Write> TransferWriter<W> {
             service: it.name.name,
             cluster: Some(it.cluster),
         };
-        self.record(INSTANCES, Vec::new(), row.encode_length_delimited_to_vec())?;
+        self.record(INSTANCE_TABLE, Vec::new(), row.encode_length_delimited_to_vec())?;
         Ok(ItemWriteResult::Without(Vec::new()))
     }
 
@@ -304,7 +304,7 @@ mod tests {
         };
         let mut writer = TransferWriter::new(Vec::new(), 1).expect("a head");
         for item in [namespace("a"), namespace("b"), Item::Config(Box::new(config))] {
-            writer.take(item).expect("it is taken");
+            writer.write_item(item).expect("it is taken");
         }
         let (file, done) = writer.finish().expect("a file");
         assert_eq!(done[0].1, ItemWriteResult::Without(Vec::new()));

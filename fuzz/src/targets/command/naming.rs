@@ -12,7 +12,7 @@ use raft::Index;
 use crate::input::Input;
 
 /// Number of kinds of commands that [`command`] generates.
-pub(super) const KINDS: usize = 10;
+pub(super) const NAMING_COMMAND_KIND_COUNT: usize = 10;
 
 /// The service that a command refers to, and the other names in the command.
 #[derive(Debug)]
@@ -93,89 +93,100 @@ pub(super) fn numbers_are_valid(command: &Command) -> bool {
 pub(super) fn command(kind: usize, input: &mut Input<'_>) -> Command {
     match kind {
         0 => Command::Naming(NamingCommand::InstancePut {
-            service: service(input),
+            service: arbitrary_service_key(input),
             endpoint: endpoint(input),
             persistent: StoredInstance {
                 instance: Arc::new(Instance {
                     weight: weight(input),
-                    enabled: input.flag(),
+                    enabled: input.read_bool(),
                     metadata: metadata(input),
                 }),
-                healthy: input.flag(),
+                healthy: input.read_bool(),
             },
         }),
         1 => Command::Naming(NamingCommand::InstanceRemove {
-            service: service(input),
+            service: arbitrary_service_key(input),
             endpoint: endpoint(input),
         }),
         2 => Command::Naming(NamingCommand::Health(
-            (0..input.below(4))
-                .map(|_| (service(input), endpoint(input), input.flag()))
+            (0..input.number_below(4))
+                .map(|_| (arbitrary_service_key(input), endpoint(input), input.read_bool()))
                 .collect(),
         )),
         3 => Command::Naming(NamingCommand::ServiceCreate {
-            service: service(input),
-            set: settings(input),
+            service: arbitrary_service_key(input),
+            set: arbitrary_service_metadata(input),
         }),
         4 => Command::Naming(NamingCommand::ServicePut {
-            service: service(input),
-            set: settings(input),
+            service: arbitrary_service_key(input),
+            set: arbitrary_service_metadata(input),
         }),
-        5 => Command::Naming(NamingCommand::ServiceRemove(service(input))),
+        5 => Command::Naming(NamingCommand::ServiceRemove(arbitrary_service_key(input))),
         6 => Command::Naming(NamingCommand::ClusterPut {
-            service: service(input),
-            cluster: input.text().into(),
+            service: arbitrary_service_key(input),
+            cluster: input.read_string().into(),
             set: ClusterMetadata {
                 check_port: input.u16(),
-                use_instance_port: input.flag(),
-                checker: input.text().into(),
+                use_instance_port: input.read_bool(),
+                checker: input.read_string().into(),
                 metadata: metadata(input),
             },
-            ephemeral: input.flag(),
+            ephemeral: input.read_bool(),
         }),
         7 => Command::Naming(NamingCommand::OverridePut {
-            service: service(input),
-            endpoints: (0..input.below(4)).map(|_| endpoint(input)).collect(),
+            service: arbitrary_service_key(input),
+            endpoints: (0..input.number_below(4)).map(|_| endpoint(input)).collect(),
             patch: OverridePatch {
-                weight: input.flag().then(|| weight(input)),
-                enabled: input.flag().then(|| input.flag()),
-                until_ms: input.flag().then(|| i64::from(input.u16())),
-                over_ms: input.flag().then(|| i64::from(input.u16())),
-                metadata: match input.below(4) {
+                weight: input.read_bool().then(|| weight(input)),
+                enabled: input.read_bool().then(|| input.read_bool()),
+                until_ms: input.read_bool().then(|| i64::from(input.u16())),
+                over_ms: input.read_bool().then(|| i64::from(input.u16())),
+                metadata: match input.number_below(4) {
                     0 => MetadataPatch::Keep,
                     1 => MetadataPatch::Set(metadata(input)),
                     2 => MetadataPatch::Merge(metadata(input)),
-                    _ => MetadataPatch::Remove((0..input.below(4)).map(|_| input.text().into()).collect()),
+                    _ => MetadataPatch::Remove(
+                        (0..input.number_below(4))
+                            .map(|_| input.read_string().into())
+                            .collect(),
+                    ),
                 },
             },
         }),
         8 => Command::Naming(NamingCommand::SwitchPut {
-            name: input.text().into(),
-            value: input.text().into(),
-            expected: (input.below(2) == 0).then(|| domain::model::Md5::of(input.text().as_bytes())),
+            name: input.read_string().into(),
+            value: input.read_string().into(),
+            expected: (input.number_below(2) == 0)
+                .then(|| domain::model::Md5::of(input.read_string().as_bytes())),
         }),
         _ => Command::Naming(NamingCommand::Sweep {
-            services: (0..input.below(4))
-                .map(|_| (service(input), Index(input.number())))
+            services: (0..input.number_below(4))
+                .map(|_| (arbitrary_service_key(input), Index(input.number())))
                 .collect(),
-            overrides: (0..input.below(4))
-                .map(|_| (service(input), endpoint(input), Index(input.number())))
+            overrides: (0..input.number_below(4))
+                .map(|_| {
+                    (
+                        arbitrary_service_key(input),
+                        endpoint(input),
+                        Index(input.number()),
+                    )
+                })
                 .collect(),
         }),
     }
 }
 
-fn service(input: &mut Input<'_>) -> ServiceKey {
-    let namespace = NamespaceId::new(&input.text());
-    let (group, name) = (input.text(), input.text());
-    if input.flag() {
+fn arbitrary_service_key(input: &mut Input<'_>) -> ServiceKey {
+    let namespace = NamespaceId::new(&input.read_string());
+    let (group, name) = (input.read_string(), input.read_string());
+    if input.read_bool() {
         return ServiceKey::new(&namespace, "DEFAULT_GROUP", "orders");
     }
     ServiceKey::new(&namespace, &group, &name)
 }
 
 fn endpoint(input: &mut Input<'_>) -> Endpoint {
-    Endpoint::new(&input.text(), input.u16(), &input.text())
+    Endpoint::new(&input.read_string(), input.u16(), &input.read_string())
 }
 
 fn weight(input: &mut Input<'_>) -> f64 {
@@ -183,17 +194,17 @@ fn weight(input: &mut Input<'_>) -> f64 {
 }
 
 fn metadata(input: &mut Input<'_>) -> Metadata {
-    (0..input.below(4))
-        .map(|_| (input.text(), input.text()))
+    (0..input.number_below(4))
+        .map(|_| (input.read_string(), input.read_string()))
         .collect()
 }
 
-fn settings(input: &mut Input<'_>) -> ServiceMetadata {
+fn arbitrary_service_metadata(input: &mut Input<'_>) -> ServiceMetadata {
     ServiceMetadata {
-        ephemeral: input.flag(),
+        ephemeral: input.read_bool(),
         protect_threshold: weight(input),
-        selector: input.text().into(),
+        selector: input.read_string().into(),
         metadata: metadata(input),
-        awaits_instances: input.flag(),
+        awaits_instances: input.read_bool(),
     }
 }

@@ -1,25 +1,25 @@
 //! Tests that the checker accepts every permitted behaviour and rejects every incorrect one.
 
 use super::*;
-use crate::data_dir::case::{ERRORS, SyscallSite};
+use crate::data_dir::case::{INJECTED_ERRORS, SyscallSite};
 use crate::data_dir::sample::SampleKind;
 
 const TABLE: &str = "state/keyspaces/1/tables/3";
-const DAMAGED: &str = "12:00 ERROR the table 3 is damaged";
+const CORRUPTION_LOG_LINE: &str = "12:00 ERROR the table 3 is damaged";
 
-fn runs(served: Served, said: &str) -> StartAttempt {
+fn running_attempt(served: ServedData, said: &str) -> StartAttempt {
     let (end, said) = (ProcessOutcome::Runs, said.to_owned());
     StartAttempt { served, end, said }
 }
 
-fn serves() -> StartAttempt {
-    runs(Served::Everything, "12:00  INFO nothing is damaged")
+fn serving_attempt() -> StartAttempt {
+    running_attempt(ServedData::Everything, "12:00  INFO nothing is damaged")
 }
 
-fn exits(said: &str) -> StartAttempt {
+fn exited_attempt(output: &str) -> StartAttempt {
     StartAttempt {
         end: ProcessOutcome::Ended(Some(1)),
-        ..runs(Served::Nothing("not connected".into()), said)
+        ..running_attempt(ServedData::Nothing("not connected".into()), output)
     }
 }
 
@@ -31,26 +31,26 @@ fn observation(starts: &[StartAttempt]) -> Observation {
     }
 }
 
-fn failing(call: &str) -> Case {
+fn failing_syscall_case(call: &str) -> Case {
     let (call, path, number) = (call.to_owned(), None, 1);
     Case {
         shape: SampleKind::Lone,
-        fault: Fault::Failing(SyscallSite { call, path, number }, ERRORS[0]),
+        fault: Fault::Failing(SyscallSite { call, path, number }, INJECTED_ERRORS[0]),
     }
 }
 
-fn damaged(shape: SampleKind, damage: Corruption) -> Case {
+fn corruption_case(shape: SampleKind, damage: Corruption) -> Case {
     let fault = Fault::Damage(damage, TABLE.into());
     Case { shape, fault }
 }
 
 #[track_caller]
-fn accepts(case: &Case, seen: &Observation) {
+fn assert_accepted(case: &Case, seen: &Observation) {
     assert_eq!(check_case(case, seen).err(), None);
 }
 
 #[track_caller]
-fn rejects(case: &Case, seen: &Observation, reason: &str) {
+fn assert_rejected(case: &Case, seen: &Observation, reason: &str) {
     let wrong = check_case(case, seen).expect_err("wrong behaviour");
     assert!(wrong.contains(reason), "{wrong}");
 }
@@ -59,11 +59,17 @@ fn rejects(case: &Case, seen: &Observation, reason: &str) {
 fn wrong_response_panic_crash_and_hang_are_rejected() {
     let ending = |end| StartAttempt {
         end,
-        ..exits(DAMAGED)
+        ..exited_attempt(CORRUPTION_LOG_LINE)
     };
     let wrong = [
-        (runs(Served::Wrong("404".into()), DAMAGED), "incorrect response"),
-        (exits("thread 'main' panicked at open.rs:1\ndamaged"), "panicked"),
+        (
+            running_attempt(ServedData::Wrong("404".into()), CORRUPTION_LOG_LINE),
+            "incorrect response",
+        ),
+        (
+            exited_attempt("thread 'main' panicked at open.rs:1\ndamaged"),
+            "panicked",
+        ),
         (ending(ProcessOutcome::Ended(None)), "crashed"),
         (
             ending(ProcessOutcome::Ended(Some(0))),
@@ -74,41 +80,47 @@ fn wrong_response_panic_crash_and_hang_are_rejected() {
     ];
     for (start, reason) in wrong {
         for case in [
-            failing("read"),
-            damaged(SampleKind::Lone, Corruption::Cut),
-            damaged(SampleKind::Member, Corruption::Cut),
+            failing_syscall_case("read"),
+            corruption_case(SampleKind::Lone, Corruption::Cut),
+            corruption_case(SampleKind::Member, Corruption::Cut),
         ] {
-            rejects(&case, &observation(&[start.clone(), serves()]), reason);
+            assert_rejected(&case, &observation(&[start.clone(), serving_attempt()]), reason);
         }
     }
 }
 
 #[test]
 fn transient_fault_must_be_reported_and_leave_no_trace() {
-    let (case, named) = (failing("read"), exits("cannot read mark: Input/output error"));
-    accepts(&case, &observation(&[named.clone(), serves()]));
-    accepts(&case, &observation(&[serves(), serves()]));
-    rejects(
+    let (case, named) = (
+        failing_syscall_case("read"),
+        exited_attempt("cannot read mark: Input/output error"),
+    );
+    assert_accepted(&case, &observation(&[named.clone(), serving_attempt()]));
+    assert_accepted(&case, &observation(&[serving_attempt(), serving_attempt()]));
+    assert_rejected(
         &case,
-        &observation(&[exits(DAMAGED), serves()]),
+        &observation(&[exited_attempt(CORRUPTION_LOG_LINE), serving_attempt()]),
         "does not mention",
     );
-    rejects(
+    assert_rejected(
         &case,
-        &observation(&[named.clone(), exits(DAMAGED)]),
+        &observation(&[named.clone(), exited_attempt(CORRUPTION_LOG_LINE)]),
         "next start",
     );
-    let partly = runs(Served::Configs("500".into()), "");
-    rejects(&case, &observation(&[named.clone(), partly]), "next start");
+    let partly = running_attempt(ServedData::Configs("500".into()), "");
+    assert_rejected(&case, &observation(&[named.clone(), partly]), "next start");
     let with_aside = |name: &str| Observation {
         aside: vec![name.to_owned()],
-        ..observation(&[named.clone(), serves()])
+        ..observation(&[named.clone(), serving_attempt()])
     };
-    rejects(&case, &with_aside("000001-state"), "aside/");
-    rejects(&case, &with_aside("000001-wal-0.jnl-from-900"), "aside/");
-    accepts(&failing("write"), &with_aside("000001-wal-0.jnl-from-900"));
-    rejects(
-        &failing("write"),
+    assert_rejected(&case, &with_aside("000001-state"), "aside/");
+    assert_rejected(&case, &with_aside("000001-wal-0.jnl-from-900"), "aside/");
+    assert_accepted(
+        &failing_syscall_case("write"),
+        &with_aside("000001-wal-0.jnl-from-900"),
+    );
+    assert_rejected(
+        &failing_syscall_case("write"),
         &with_aside("000001-wal-0.jnl-from-0"),
         "aside/",
     );
@@ -124,19 +136,22 @@ fn startup_error_must_name_stray_file_or_missing_permission() {
         of(Fault::Stray("wal/.nfs1".into())),
         of(Fault::Unreadable("mark".into())),
     );
-    accepts(&stray, &observation(&[exits("remove db/wal/.nfs1"), serves()]));
-    rejects(
+    assert_accepted(
         &stray,
-        &observation(&[exits("Unrecoverable"), serves()]),
+        &observation(&[exited_attempt("remove db/wal/.nfs1"), serving_attempt()]),
+    );
+    assert_rejected(
+        &stray,
+        &observation(&[exited_attempt("Unrecoverable"), serving_attempt()]),
         "does not mention",
     );
-    accepts(
+    assert_accepted(
         &unreadable,
-        &observation(&[exits("mark: Permission denied"), serves()]),
+        &observation(&[exited_attempt("mark: Permission denied"), serving_attempt()]),
     );
-    rejects(
+    assert_rejected(
         &unreadable,
-        &observation(&[exits("the mark is lost"), serves()]),
+        &observation(&[exited_attempt("the mark is lost"), serving_attempt()]),
         "does not mention",
     );
 }
@@ -145,58 +160,67 @@ fn startup_error_must_name_stray_file_or_missing_permission() {
 fn only_stray_file_may_be_quarantined() {
     let (shape, fault) = (SampleKind::Lone, Fault::Stray("wal/.nfs1".into()));
     let case = Case { shape, fault };
-    let mut moved = observation(&[serves(), serves()]);
+    let mut moved = observation(&[serving_attempt(), serving_attempt()]);
     moved.lost.push("wal/.nfs1".into());
-    rejects(&case, &moved, "was deleted");
+    assert_rejected(&case, &moved, "was deleted");
     moved.aside.push("000001-.nfs1".into());
-    accepts(&case, &moved);
+    assert_accepted(&case, &moved);
     moved.aside.push("000002-wal".into());
-    rejects(&case, &moved, "000002-wal was quarantined in aside/");
+    assert_rejected(&case, &moved, "000002-wal was quarantined in aside/");
 }
 
 #[test]
 fn member_must_recover_without_crashing_peers() {
-    let case = damaged(SampleKind::Member, Corruption::Flipped);
-    accepts(&case, &observation(&[exits(DAMAGED), serves()]));
-    rejects(
+    let case = corruption_case(SampleKind::Member, Corruption::Flipped);
+    assert_accepted(
         &case,
-        &observation(&[exits(DAMAGED), exits(DAMAGED)]),
+        &observation(&[exited_attempt(CORRUPTION_LOG_LINE), serving_attempt()]),
+    );
+    assert_rejected(
+        &case,
+        &observation(&[
+            exited_attempt(CORRUPTION_LOG_LINE),
+            exited_attempt(CORRUPTION_LOG_LINE),
+        ]),
         "not recovered",
     );
-    rejects(
+    assert_rejected(
         &case,
-        &observation(&[runs(Served::Configs("500".into()), DAMAGED)]),
+        &observation(&[running_attempt(
+            ServedData::Configs("500".into()),
+            CORRUPTION_LOG_LINE,
+        )]),
         "not recovered",
     );
-    let mut wrong = observation(&[serves()]);
+    let mut wrong = observation(&[serving_attempt()]);
     wrong.damaged_table_stays = true;
-    rejects(&case, &wrong, "still has the corrupt table");
-    let mut wrong = observation(&[serves()]);
+    assert_rejected(&case, &wrong, "still has the corrupt table");
+    let mut wrong = observation(&[serving_attempt()]);
     wrong.others_ended.push(String::new());
-    rejects(&case, &wrong, "another node");
+    assert_rejected(&case, &wrong, "another node");
 }
 
 #[test]
 fn failing_single_node_must_report_cause_and_delete_nothing() {
-    let case = damaged(SampleKind::LoneCut, Corruption::Missing);
-    accepts(&case, &observation(&[exits(DAMAGED)]));
-    rejects(
+    let case = corruption_case(SampleKind::LoneCut, Corruption::Missing);
+    assert_accepted(&case, &observation(&[exited_attempt(CORRUPTION_LOG_LINE)]));
+    assert_rejected(
         &case,
-        &observation(&[exits("Error: Unrecoverable")]),
+        &observation(&[exited_attempt("Error: Unrecoverable")]),
         "does not report the cause",
     );
-    rejects(
+    assert_rejected(
         &case,
-        &observation(&[serves(), exits(DAMAGED)]),
+        &observation(&[serving_attempt(), exited_attempt(CORRUPTION_LOG_LINE)]),
         "after a restart",
     );
-    let mut wrong = observation(&[exits(DAMAGED)]);
+    let mut wrong = observation(&[exited_attempt(CORRUPTION_LOG_LINE)]);
     wrong.lost.push("wal/0.jnl".into());
-    rejects(&case, &wrong, "were deleted");
+    assert_rejected(&case, &wrong, "were deleted");
     for damage in [Corruption::History, Corruption::Audit] {
-        rejects(
-            &damaged(SampleKind::Lone, damage),
-            &observation(&[exits(DAMAGED)]),
+        assert_rejected(
+            &corruption_case(SampleKind::Lone, damage),
+            &observation(&[exited_attempt(CORRUPTION_LOG_LINE)]),
             "does not serve",
         );
     }
@@ -204,44 +228,48 @@ fn failing_single_node_must_report_cause_and_delete_nothing() {
 
 #[test]
 fn serving_single_node_must_report_remaining_corruption() {
-    let case = damaged(SampleKind::Lone, Corruption::History);
-    let partly = |said| runs(Served::Configs("500".into()), said);
-    accepts(&case, &observation(&[partly(DAMAGED), partly("")]));
-    rejects(
+    let case = corruption_case(SampleKind::Lone, Corruption::History);
+    let partly = |output| running_attempt(ServedData::Configs("500".into()), output);
+    assert_accepted(&case, &observation(&[partly(CORRUPTION_LOG_LINE), partly("")]));
+    assert_rejected(
         &case,
         &observation(&[partly(""), partly("")]),
         "does not report the corruption",
     );
-    let mut silent = observation(&[serves(), serves()]);
+    let mut silent = observation(&[serving_attempt(), serving_attempt()]);
     silent.damaged_table_stays = true;
-    rejects(&case, &silent, "does not report the corruption");
-    let mut merged = observation(&[serves(), serves()]);
+    assert_rejected(&case, &silent, "does not report the corruption");
+    let mut merged = observation(&[serving_attempt(), serving_attempt()]);
     merged.lost.push(TABLE.into());
-    accepts(&case, &merged);
+    assert_accepted(&case, &merged);
     merged.aside.push("000001-state".into());
-    rejects(&case, &merged, "were deleted");
+    assert_rejected(&case, &merged, "were deleted");
 }
 
 #[test]
 fn inspect_must_find_corrupt_table_and_delete_nothing() {
-    let case = damaged(SampleKind::Lone, Corruption::Flipped);
-    let inspected = |said: &str, has_ended, lost: &[&str]| Observation {
+    let case = corruption_case(SampleKind::Lone, Corruption::Flipped);
+    let inspected = |output: &str, has_ended, lost: &[&str]| Observation {
         inspection: Some(Inspection {
             has_ended,
-            said: said.to_owned(),
+            said: output.to_owned(),
             must_find: true,
             lost: lost.iter().map(PathBuf::from).collect(),
         }),
-        ..observation(&[serves()])
+        ..observation(&[serving_attempt()])
     };
-    accepts(&case, &inspected(DAMAGED, true, &[]));
-    rejects(
+    assert_accepted(&case, &inspected(CORRUPTION_LOG_LINE, true, &[]));
+    assert_rejected(
         &case,
         &inspected("state: applied up to 7", true, &[]),
         "does not detect",
     );
-    rejects(&case, &inspected(DAMAGED, false, &[]), "hangs");
-    rejects(&case, &inspected(DAMAGED, true, &[TABLE]), "inspect` deleted");
+    assert_rejected(&case, &inspected(CORRUPTION_LOG_LINE, false, &[]), "hangs");
+    assert_rejected(
+        &case,
+        &inspected(CORRUPTION_LOG_LINE, true, &[TABLE]),
+        "inspect` deleted",
+    );
 }
 
 #[test]
@@ -249,13 +277,17 @@ fn response_must_be_correct_or_error() {
     let question = ExpectedResponse::config("a", "text");
     let answered = |status, body: &str| {
         let body = body.to_owned();
-        compare(&question, Outcome::Done(Reply { status, body }), Served::Nothing)
+        compare_response(
+            &question,
+            Outcome::Done(Reply { status, body }),
+            ServedData::Nothing,
+        )
     };
     assert_eq!(answered(200, "text"), None);
-    assert!(matches!(answered(503, "starting"), Some(Served::Nothing(_))));
-    assert!(matches!(answered(200, "older text"), Some(Served::Wrong(_))));
+    assert!(matches!(answered(503, "starting"), Some(ServedData::Nothing(_))));
+    assert!(matches!(answered(200, "older text"), Some(ServedData::Wrong(_))));
     assert!(matches!(
         answered(404, "config data not exist"),
-        Some(Served::Wrong(_))
+        Some(ServedData::Wrong(_))
     ));
 }

@@ -5,17 +5,17 @@ use super::*;
 use crate::chaos::history::{FaultSpan, Outage};
 
 /// Builds a record of one service on three nodes. Times are in milliseconds.
-struct RecordBuilder(Record);
+struct RecordBuilder(RunRecord);
 
 const MS: Micros = 1_000;
 
 impl RecordBuilder {
     fn new() -> Self {
-        Self(Record::default())
+        Self(RunRecord::default())
     }
 
     /// Node 0 registers instance 7, and acknowledges this within a millisecond.
-    fn registered(mut self, keeper: u32, way: ClientProtocol, at: u64) -> Self {
+    fn with_registration(mut self, keeper: u32, way: ClientProtocol, at: u64) -> Self {
         let life = Registration {
             keeper,
             instance: 7,
@@ -33,14 +33,14 @@ impl RecordBuilder {
         self
     }
 
-    fn heartbeats(mut self, keeper: u32, from: u64, to: u64) -> Self {
+    fn with_heartbeats(mut self, keeper: u32, from: u64, to: u64) -> Self {
         let life = self.0.lives.get_mut(&keeper).expect("registered");
         life.kept.extend((from..to).step_by(1000).map(|at| at * MS));
         life.answered = life.kept.last().map(|sent| sent + MS);
         self
     }
 
-    fn ends(mut self, keeper: u32, how: EndReason, at: u64) -> Self {
+    fn with_registration_end(mut self, keeper: u32, how: EndReason, at: u64) -> Self {
         let life = self.0.lives.get_mut(&keeper).expect("registered");
         let acknowledged = (how == EndReason::Deregistered).then_some((at + 1) * MS);
         life.end = Some(RegistrationEnd {
@@ -52,7 +52,7 @@ impl RecordBuilder {
         self
     }
 
-    fn broken(mut self, what: Outage, from: u64, to: u64) -> Self {
+    fn with_outage(mut self, what: Outage, from: u64, to: u64) -> Self {
         self.0.faults.push(FaultSpan {
             name: String::new(),
             broken: vec![what],
@@ -63,7 +63,7 @@ impl RecordBuilder {
     }
 
     /// The node returns this list every 100 ms: instance 7 with this registration, or an empty list.
-    fn lists(mut self, node: usize, keeper: Option<u32>, from: u64, to: u64) -> Self {
+    fn with_lists(mut self, node: usize, keeper: Option<u32>, from: u64, to: u64) -> Self {
         for at in (from..to).step_by(100) {
             self.0.seen.push(ObservedList {
                 node,
@@ -78,7 +78,7 @@ impl RecordBuilder {
         self
     }
 
-    fn unknown_request(mut self, at: u64) -> Self {
+    fn with_unknown_request(mut self, at: u64) -> Self {
         self.0.doubts.push(IndeterminateRequest {
             instance: 7,
             at: at * MS,
@@ -90,11 +90,11 @@ impl RecordBuilder {
         check(&self.0, 3).violations
     }
 
-    fn passes(&self) {
+    fn assert_passes(&self) {
         assert_eq!(self.violations(), Vec::<String>::new());
     }
 
-    fn fails(&self, kind: &str) {
+    fn assert_fails(&self, kind: &str) {
         let found = self.violations();
         assert!(
             found.len() == 1 && found.iter().all(|one| one.starts_with(kind)),
@@ -106,13 +106,13 @@ impl RecordBuilder {
 #[test]
 fn valid_registration_is_checked_and_passes() {
     let made = RecordBuilder::new()
-        .registered(1, ClientProtocol::Http, 1000)
-        .heartbeats(1, 2000, 20_000)
-        .ends(1, EndReason::Deregistered, 20_000)
-        .lists(1, None, 0, 900)
-        .lists(1, Some(1), 1100, 20_000)
-        .lists(1, None, 20_100, 40_000);
-    made.passes();
+        .with_registration(1, ClientProtocol::Http, 1000)
+        .with_heartbeats(1, 2000, 20_000)
+        .with_registration_end(1, EndReason::Deregistered, 20_000)
+        .with_lists(1, None, 0, 900)
+        .with_lists(1, Some(1), 1100, 20_000)
+        .with_lists(1, None, 20_100, 40_000);
+    made.assert_passes();
     let findings = check(&made.0, 3);
     assert!(findings.judged_present > 100 && findings.judged_absent > 100);
 }
@@ -120,63 +120,69 @@ fn valid_registration_is_checked_and_passes() {
 #[test]
 fn instance_vanishing_from_list_is_loss() {
     let lost = |made: RecordBuilder| {
-        made.registered(1, ClientProtocol::Http, 1000)
-            .heartbeats(1, 2000, 20_000)
-            .lists(1, Some(1), 1100, 4000)
-            .lists(1, None, 4000, 4100)
+        made.with_registration(1, ClientProtocol::Http, 1000)
+            .with_heartbeats(1, 2000, 20_000)
+            .with_lists(1, Some(1), 1100, 4000)
+            .with_lists(1, None, 4000, 4100)
     };
-    lost(RecordBuilder::new()).fails("loss");
+    lost(RecordBuilder::new()).assert_fails("loss");
     // Neither a cut link nor the death of another node excuses the loss.
-    lost(RecordBuilder::new().broken(Outage::Cut(0, 1), 3000, 4050)).fails("loss");
-    lost(RecordBuilder::new().broken(Outage::Dead(0), 3000, 4050)).fails("loss");
+    lost(RecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("loss");
+    lost(RecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("loss");
     // A crash of the node itself does excuse it. The node may be missing the instance until the links are healed.
-    lost(RecordBuilder::new().broken(Outage::Dead(1), 3000, 3990)).passes();
+    lost(RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 3990)).assert_passes();
 }
 
 #[test]
 fn instance_must_be_listed_after_quiet_period() {
     let made = |faults: bool| {
         let made = RecordBuilder::new()
-            .registered(1, ClientProtocol::Grpc, 1000)
-            .lists(1, None, 1100, 9000);
+            .with_registration(1, ClientProtocol::Grpc, 1000)
+            .with_lists(1, None, 1100, 9000);
         if faults {
-            made.broken(Outage::Cut(0, 1), 2000, 8000)
+            made.with_outage(Outage::Cut(0, 1), 2000, 8000)
         } else {
             made
         }
     };
-    made(false).fails("loss");
-    made(true).passes();
-    made(true).lists(1, None, 14_000, 14_500).fails("loss");
+    made(false).assert_fails("loss");
+    made(true).assert_passes();
+    made(true)
+        .with_lists(1, None, 14_000, 14_500)
+        .assert_fails("loss");
 }
 
 #[test]
 fn instance_without_heartbeats_may_expire() {
     let made = |beats_to| {
         RecordBuilder::new()
-            .registered(1, ClientProtocol::Http, 1000)
-            .heartbeats(1, 2000, beats_to)
-            .lists(1, Some(1), 1100, 20_000)
-            .lists(1, None, 20_000, 20_500)
+            .with_registration(1, ClientProtocol::Http, 1000)
+            .with_heartbeats(1, 2000, beats_to)
+            .with_lists(1, Some(1), 1100, 20_000)
+            .with_lists(1, None, 20_000, 20_500)
     };
-    made(20_000).fails("loss");
+    made(20_000).assert_fails("loss");
     // No heartbeat was acknowledged for ten seconds.
-    made(9000).passes();
+    made(9000).assert_passes();
 }
 
 #[test]
 fn heartbeat_for_known_instance_must_not_return_20404() {
     let made = |at: u64| {
         RecordBuilder::new()
-            .registered(1, ClientProtocol::Http, 1000)
-            .heartbeats(1, 2000, at)
-            .ends(1, EndReason::Forgotten, at)
-            .lists(0, Some(1), 1100, at - 100)
+            .with_registration(1, ClientProtocol::Http, 1000)
+            .with_heartbeats(1, 2000, at)
+            .with_registration_end(1, EndReason::Forgotten, at)
+            .with_lists(0, Some(1), 1100, at - 100)
     };
-    made(9000).fails("loss");
-    made(5000).passes();
-    made(9000).broken(Outage::Cut(1, 2), 2000, 8900).passes();
-    made(9000).broken(Outage::Dead(1), 8000, 8900).passes();
+    made(9000).assert_fails("loss");
+    made(5000).assert_passes();
+    made(9000)
+        .with_outage(Outage::Cut(1, 2), 2000, 8900)
+        .assert_passes();
+    made(9000)
+        .with_outage(Outage::Dead(1), 8000, 8900)
+        .assert_passes();
 }
 
 #[test]
@@ -184,145 +190,153 @@ fn restarted_node_must_not_return_empty_list() {
     let made = |instances: u32, empty_at| {
         let mut made = RecordBuilder::new();
         for keeper in 1..=instances {
-            made = made.registered(keeper, ClientProtocol::Grpc, 1000);
+            made = made.with_registration(keeper, ClientProtocol::Grpc, 1000);
             let life = made.0.lives.get_mut(&keeper).expect("registered");
             life.instance = keeper;
         }
         for place in 0..3 {
-            made = made.broken(Outage::Dead(place), 5000, 6000);
+            made = made.with_outage(Outage::Dead(place), 5000, 6000);
         }
         for keeper in 1..=instances {
-            made = made.ends(keeper, EndReason::Broken, 5100);
+            made = made.with_registration_end(keeper, EndReason::Broken, 5100);
         }
-        made.lists(1, None, empty_at, empty_at + 100)
+        made.with_lists(1, None, empty_at, empty_at + 100)
     };
     // All nodes died, so no other node could return the instances. An empty list is still an error.
-    made(3, 6500).fails("empty");
+    made(3, 6500).assert_fails("empty");
     // An instance that its client removes later must still be listed.
-    made(3, 6500).ends(1, EndReason::Died, 9000).fails("empty");
-    made(2, 6500).passes();
-    made(3, 13_000).passes();
+    made(3, 6500)
+        .with_registration_end(1, EndReason::Died, 9000)
+        .assert_fails("empty");
+    made(2, 6500).assert_passes();
+    made(3, 13_000).assert_passes();
     made(4, 6500)
-        .ends(1, EndReason::Died, 5050)
-        .ends(2, EndReason::Died, 5050)
-        .passes();
+        .with_registration_end(1, EndReason::Died, 5050)
+        .with_registration_end(2, EndReason::Died, 5050)
+        .assert_passes();
 }
 
 #[test]
 fn instance_must_stay_listed_if_its_node_died() {
     let made = |dead| {
         let made = RecordBuilder::new()
-            .registered(1, ClientProtocol::Grpc, 1000)
-            .ends(1, EndReason::Broken, 4000)
-            .lists(1, Some(1), 1100, 4000)
-            .lists(1, None, 4500, 4600);
+            .with_registration(1, ClientProtocol::Grpc, 1000)
+            .with_registration_end(1, EndReason::Broken, 4000)
+            .with_lists(1, Some(1), 1100, 4000)
+            .with_lists(1, None, 4500, 4600);
         if dead {
-            made.broken(Outage::Dead(0), 3990, 6000)
+            made.with_outage(Outage::Dead(0), 3990, 6000)
         } else {
             made
         }
     };
-    made(true).fails("loss");
-    made(false).passes();
+    made(true).assert_fails("loss");
+    made(false).assert_passes();
     // The client tried to remove the instance afterwards.
     made(true)
-        .registered(2, ClientProtocol::Grpc, 4100)
-        .ends(2, EndReason::Died, 4200)
-        .passes();
+        .with_registration(2, ClientProtocol::Grpc, 4100)
+        .with_registration_end(2, EndReason::Died, 4200)
+        .assert_passes();
 }
 
 #[test]
-fn reappearing_deregistered_instance_is_ghost() {
+fn reappearing_deregistered_instance_is_violation() {
     let ghost = |made: RecordBuilder| {
-        made.registered(1, ClientProtocol::Http, 1000)
-            .ends(1, EndReason::Deregistered, 2000)
-            .broken(Outage::Cut(0, 2), 1900, 60_000)
-            .lists(1, Some(1), 1100, 2000)
-            .lists(1, None, 2100, 3000)
-            .lists(1, Some(1), 3000, 3200)
+        made.with_registration(1, ClientProtocol::Http, 1000)
+            .with_registration_end(1, EndReason::Deregistered, 2000)
+            .with_outage(Outage::Cut(0, 2), 1900, 60_000)
+            .with_lists(1, Some(1), 1100, 2000)
+            .with_lists(1, None, 2100, 3000)
+            .with_lists(1, Some(1), 3000, 3200)
     };
-    ghost(RecordBuilder::new()).fails("ghost");
+    ghost(RecordBuilder::new()).assert_fails("ghost");
     // A request with an unknown outcome may have registered the instance again.
-    ghost(RecordBuilder::new().unknown_request(1500)).passes();
+    ghost(RecordBuilder::new().with_unknown_request(1500)).assert_passes();
     // Another node acknowledged a heartbeat shortly before. If the two nodes are disconnected, its record may have the
     // higher stamp.
-    ghost(RecordBuilder::new()).heartbeats(1, 1980, 1990).passes();
     ghost(RecordBuilder::new())
-        .heartbeats(1, 1900, 1910)
-        .fails("ghost");
+        .with_heartbeats(1, 1980, 1990)
+        .assert_passes();
+    ghost(RecordBuilder::new())
+        .with_heartbeats(1, 1900, 1910)
+        .assert_fails("ghost");
     // The client may be registering again.
     ghost(RecordBuilder::new())
-        .registered(2, ClientProtocol::Http, 2950)
-        .passes();
+        .with_registration(2, ClientProtocol::Http, 2950)
+        .assert_passes();
     // The node may have started with records from a node that missed the deregistration, or the tombstone was lost with
     // its node.
-    ghost(RecordBuilder::new().broken(Outage::Dead(1), 2950, 2990)).passes();
-    ghost(RecordBuilder::new().broken(Outage::Dead(0), 2500, 2990)).passes();
+    ghost(RecordBuilder::new().with_outage(Outage::Dead(1), 2950, 2990)).assert_passes();
+    ghost(RecordBuilder::new().with_outage(Outage::Dead(0), 2500, 2990)).assert_passes();
 }
 
 #[test]
 fn late_registration_may_be_listed_until_removal_arrives() {
     let made = |shown_to| {
         RecordBuilder::new()
-            .registered(1, ClientProtocol::Grpc, 1000)
-            .ends(1, EndReason::Deregistered, 5000)
-            .broken(Outage::Cut(0, 1), 500, 6000)
-            .lists(1, None, 1100, 6500)
-            .lists(1, Some(1), 6500, shown_to)
+            .with_registration(1, ClientProtocol::Grpc, 1000)
+            .with_registration_end(1, EndReason::Deregistered, 5000)
+            .with_outage(Outage::Cut(0, 1), 500, 6000)
+            .with_lists(1, None, 1100, 6500)
+            .with_lists(1, Some(1), 6500, shown_to)
     };
-    made(6900).passes();
-    made(20_000).fails("ghost");
+    made(6900).assert_passes();
+    made(20_000).assert_fails("ghost");
 }
 
 #[test]
 fn dead_instance_must_not_reappear_after_quiet_period() {
     let made = |lacked_until| {
         RecordBuilder::new()
-            .registered(1, ClientProtocol::Grpc, 1000)
-            .ends(1, EndReason::Died, 2000)
-            .broken(Outage::Cut(0, 1), 1500, 4000)
-            .lists(1, None, 3000, lacked_until)
-            .lists(1, Some(1), lacked_until, lacked_until + 200)
+            .with_registration(1, ClientProtocol::Grpc, 1000)
+            .with_registration_end(1, EndReason::Died, 2000)
+            .with_outage(Outage::Cut(0, 1), 1500, 4000)
+            .with_lists(1, None, 3000, lacked_until)
+            .with_lists(1, Some(1), lacked_until, lacked_until + 200)
     };
     // The node may have been missing the instance only because of the cut link.
-    made(8000).passes();
-    made(30_000).fails("ghost");
-    made(30_000).unknown_request(1900).passes();
+    made(8000).assert_passes();
+    made(30_000).assert_fails("ghost");
+    made(30_000).with_unknown_request(1900).assert_passes();
 }
 
 #[test]
-fn instance_listed_past_removal_deadline_is_ghost() {
+fn instance_listed_past_removal_deadline_is_violation() {
     let late = |made: RecordBuilder, to| {
-        made.registered(1, ClientProtocol::Grpc, 1000)
-            .ends(1, EndReason::Died, 2000)
-            .lists(1, Some(1), 1100, to)
+        made.with_registration(1, ClientProtocol::Grpc, 1000)
+            .with_registration_end(1, EndReason::Died, 2000)
+            .with_lists(1, Some(1), 1100, to)
     };
-    late(RecordBuilder::new(), 7000).passes();
-    late(RecordBuilder::new(), 20_000).fails("ghost");
+    late(RecordBuilder::new(), 7000).assert_passes();
+    late(RecordBuilder::new(), 20_000).assert_fails("ghost");
     // After a fault the instance may stay for its timeout and the grace period.
-    late(RecordBuilder::new().broken(Outage::Cut(0, 1), 1500, 9000), 20_000).passes();
     late(
-        RecordBuilder::new().broken(Outage::Cut(0, 1), 1500, 9000),
+        RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
+        20_000,
+    )
+    .assert_passes();
+    late(
+        RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
         100_000,
     )
-    .fails("ghost");
+    .assert_fails("ghost");
     // The same applies if the records of a node that died earlier are still kept.
     let kept = |to| {
         RecordBuilder::new()
-            .registered(1, ClientProtocol::Grpc, 200)
-            .ends(1, EndReason::Broken, 900)
-            .registered(2, ClientProtocol::Grpc, 1000)
-            .ends(2, EndReason::Died, 2000)
-            .lists(1, Some(1), 1100, to)
+            .with_registration(1, ClientProtocol::Grpc, 200)
+            .with_registration_end(1, EndReason::Broken, 900)
+            .with_registration(2, ClientProtocol::Grpc, 1000)
+            .with_registration_end(2, EndReason::Died, 2000)
+            .with_lists(1, Some(1), 1100, to)
     };
-    kept(20_000).passes();
-    kept(100_000).fails("ghost");
+    kept(20_000).assert_passes();
+    kept(100_000).assert_fails("ghost");
     let deregistered = RecordBuilder::new()
-        .registered(1, ClientProtocol::Http, 1000)
-        .ends(1, EndReason::Deregistered, 2000)
-        .broken(Outage::Cut(0, 1), 1500, 9000)
-        .lists(1, Some(1), 1100, 16_000);
-    deregistered.fails("ghost");
+        .with_registration(1, ClientProtocol::Http, 1000)
+        .with_registration_end(1, EndReason::Deregistered, 2000)
+        .with_outage(Outage::Cut(0, 1), 1500, 9000)
+        .with_lists(1, Some(1), 1100, 16_000);
+    deregistered.assert_fails("ghost");
 }
 
 #[test]
@@ -342,15 +356,15 @@ fn stamps_are_monotonic_and_increase_on_change() {
         }
         made
     };
-    with([5, 5], [1, 1]).passes();
-    with([5, 6], [1, 2]).passes();
-    with([6, 5], [1, 1]).fails("stamp");
+    with([5, 5], [1, 1]).assert_passes();
+    with([5, 6], [1, 2]).assert_passes();
+    with([6, 5], [1, 1]).assert_fails("stamp");
     assert!(!with([5, 5], [1, 2]).violations().is_empty());
     assert!(!with([6, 5], [1, 2]).violations().is_empty());
     // The two requests overlapped, so either response may be the newer one.
     let mut beside = with([6, 5], [1, 1]);
     beside.0.seen[1].asked = 2 * MS;
-    beside.passes();
+    beside.assert_passes();
 }
 
 #[test]
@@ -369,9 +383,9 @@ fn pushes_are_monotonic_and_match_lists() {
         made.0.seen.extend_from_slice(pushes);
         made
     };
-    with(&[push(1, 1, 5, 1), push(1, 2, 6, 2), push(2, 3, 5, 1)]).passes();
-    with(&[push(1, 1, 6, 2), push(1, 2, 5, 1)]).fails("stamp");
-    with(&[push(1, 1, 5, 1), push(2, 2, 5, 2)]).fails("stamp");
+    with(&[push(1, 1, 5, 1), push(1, 2, 6, 2), push(2, 3, 5, 1)]).assert_passes();
+    with(&[push(1, 1, 6, 2), push(1, 2, 5, 1)]).assert_fails("stamp");
+    with(&[push(1, 1, 5, 1), push(2, 2, 5, 2)]).assert_fails("stamp");
 }
 
 #[test]
@@ -390,24 +404,24 @@ fn only_unavailable_nodes_may_fail_to_respond() {
     };
     let alone = || {
         RecordBuilder::new()
-            .broken(Outage::Cut(0, 1), 4000, 7000)
-            .broken(Outage::Cut(1, 0), 4000, 7000)
-            .broken(Outage::Cut(2, 1), 4000, 7000)
-            .broken(Outage::Cut(1, 2), 4000, 7000)
+            .with_outage(Outage::Cut(0, 1), 4000, 7000)
+            .with_outage(Outage::Cut(1, 0), 4000, 7000)
+            .with_outage(Outage::Cut(2, 1), 4000, 7000)
+            .with_outage(Outage::Cut(1, 2), 4000, 7000)
     };
-    with(RecordBuilder::new(), Some("500")).fails("unavailable");
-    with(alone(), Some("500")).fails("unavailable");
+    with(RecordBuilder::new(), Some("500")).assert_fails("unavailable");
+    with(alone(), Some("500")).assert_fails("unavailable");
     with(
-        RecordBuilder::new().broken(Outage::Paused(1), 4500, 5500),
+        RecordBuilder::new().with_outage(Outage::Paused(1), 4500, 5500),
         Some("500"),
     )
-    .passes();
+    .assert_passes();
     with(
-        RecordBuilder::new().broken(Outage::Dead(1), 3000, 4500),
+        RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 4500),
         Some("503"),
     )
-    .passes();
+    .assert_passes();
     let answered = with(alone(), None);
-    answered.passes();
+    answered.assert_passes();
     assert_eq!(check(&answered.0, 3).alone.get(&RequestKind::Beat), Some(&1));
 }

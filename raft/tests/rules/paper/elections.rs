@@ -11,7 +11,7 @@ fn leader_steps_down_on_higher_term() {
         5,
         Body::AppendReply(AppendReply::Rejected {
             asked: Index(1),
-            hint: id(0, 0),
+            hint: entry_id(0, 0),
         }),
     );
     let status = node.status();
@@ -26,9 +26,9 @@ fn leader_steps_down_on_higher_term() {
 #[test]
 fn stale_leader_receives_current_term() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 7, append(&[7], 0, 0));
+    node.receive_message(2, 7, append_request(&[7], 0, 0));
     node.take_sent();
-    node.receive_message(3, 6, append(&[6], 0, 0));
+    node.receive_message(3, 6, append_request(&[6], 0, 0));
     let replies = std::mem::take(&mut node.cluster.network);
     assert_eq!(replies.len(), 1);
     assert_eq!((replies[0].1, replies[0].2.term), (NodeId(3), Term(7)));
@@ -48,7 +48,7 @@ fn pre_vote_does_not_increment_term() {
             .iter()
             .all(|(_, body)| matches!(body, Body::PreVote(_)))
     );
-    assert!(node.queue().is_empty() && node.cluster.node(OWN_ID).disk.hard_state.term == Term(0));
+    assert!(node.pending_writes().is_empty() && node.cluster.node(OWN_ID).disk.hard_state.term == Term(0));
 }
 
 /// Paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each time.
@@ -72,7 +72,7 @@ fn election_timeouts_are_randomized() {
 #[test]
 fn vote_requests_wait_for_durable_self_vote() {
     let mut node = NodeUnderTest::new();
-    node.hold_disk();
+    node.pause_disk();
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
@@ -90,9 +90,9 @@ fn vote_requests_wait_for_durable_self_vote() {
         node.take_sent().is_empty(),
         "a vote request left before the vote was durable"
     );
-    let hard = node.queue()[0].hard_state.unwrap();
+    let hard = node.pending_writes()[0].hard_state.unwrap();
     assert_eq!(
-        (hard.term, hard.vote, node.queue()[0].then_send.len()),
+        (hard.term, hard.vote, node.pending_writes()[0].then_send.len()),
         (Term(1), Some(NodeId(1)), 2)
     );
     node.receive_message(
@@ -108,7 +108,7 @@ fn vote_requests_wait_for_durable_self_vote() {
         RoleKind::Candidate,
         "the own vote counted before it was durable"
     );
-    node.release_disk();
+    node.resume_disk();
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
@@ -117,7 +117,7 @@ fn vote_requests_wait_for_durable_self_vote() {
 #[test]
 fn candidate_with_slow_disk_does_not_restart_election() {
     let mut node = NodeUnderTest::new();
-    node.hold_disk();
+    node.pause_disk();
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
@@ -138,34 +138,37 @@ fn candidate_with_slow_disk_does_not_restart_election() {
 #[test]
 fn vote_is_sent_only_after_sync() {
     let mut node = NodeUnderTest::new();
-    node.hold_disk();
-    node.receive_message(2, 1, vote(1, id(0, 0)));
+    node.pause_disk();
+    node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
     assert!(node.take_sent().is_empty());
-    assert_eq!(node.queue()[0].hard_state.unwrap().vote, Some(NodeId(2)));
-    node.release_disk();
-    assert_eq!(granted(&node.take_sent()), [(2, true)]);
+    assert_eq!(node.pending_writes()[0].hard_state.unwrap().vote, Some(NodeId(2)));
+    node.resume_disk();
+    assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
 }
 
 /// Paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
 #[test]
 fn one_vote_per_term() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, vote(1, id(0, 0)));
-    node.receive_message(3, 1, vote(1, id(0, 0)));
-    node.receive_message(2, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.take_sent()), [(2, true), (3, false), (2, true)]);
+    node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
+    node.receive_message(3, 1, vote_request(1, entry_id(0, 0)));
+    node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
+    assert_eq!(
+        vote_results(&node.take_sent()),
+        [(2, true), (3, false), (2, true)]
+    );
 }
 
 /// Paper §5.2: the vote survives a restart.
 #[test]
 fn vote_survives_crash() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, vote(1, id(0, 0)));
+    node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
     node.take_sent();
     node.cluster.crash(OWN_ID);
     node.cluster.restart(OWN_ID, |_, _| {});
-    node.receive_message(3, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.take_sent()), [(3, false)]);
+    node.receive_message(3, 1, vote_request(1, entry_id(0, 0)));
+    assert_eq!(vote_results(&node.take_sent()), [(3, false)]);
 }
 
 /// Paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same last
@@ -173,19 +176,19 @@ fn vote_survives_crash() {
 #[test]
 fn voter_rejects_candidate_with_stale_log() {
     let cases = [
-        (id(1, 9), false),
-        (id(2, 1), false),
-        (id(2, 2), true),
-        (id(2, 3), true),
-        (id(3, 1), true),
+        (entry_id(1, 9), false),
+        (entry_id(2, 1), false),
+        (entry_id(2, 2), true),
+        (entry_id(2, 3), true),
+        (entry_id(3, 1), true),
     ];
     for (last, expected) in cases {
         let mut node = NodeUnderTest::new();
-        node.receive_message(3, 2, append(&[1, 2], 0, 0));
+        node.receive_message(3, 2, append_request(&[1, 2], 0, 0));
         node.tick(30);
         node.take_sent();
-        node.receive_message(2, 5, vote(5, last));
-        assert_eq!(granted(&node.take_sent()), [(2, expected)], "{last:?}");
+        node.receive_message(2, 5, vote_request(5, last));
+        assert_eq!(vote_results(&node.take_sent()), [(2, expected)], "{last:?}");
     }
 }
 
@@ -193,7 +196,7 @@ fn voter_rejects_candidate_with_stale_log() {
 #[test]
 fn candidate_follows_leader_of_same_term() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 3, vote(2, id(0, 0)));
+    node.receive_message(2, 3, vote_request(2, entry_id(0, 0)));
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
@@ -207,7 +210,7 @@ fn candidate_follows_leader_of_same_term() {
         }),
     );
     assert_eq!(node.status().role, RoleKind::Candidate);
-    node.receive_message(2, term + 1, append(&[term + 1], 0, 0));
+    node.receive_message(2, term + 1, append_request(&[term + 1], 0, 0));
     assert_eq!(
         (node.status().role, node.status().leader),
         (RoleKind::Follower, Some(NodeId(2)))
@@ -218,15 +221,15 @@ fn candidate_follows_leader_of_same_term() {
 #[test]
 fn vote_is_rejected_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.tick(9);
     node.take_sent();
-    node.receive_message(3, 8, vote(8, id(7, 7)));
+    node.receive_message(3, 8, vote_request(8, entry_id(7, 7)));
     assert!(node.take_sent().is_empty());
     assert_eq!(node.status().term, Term(1));
     let question = VoteRequest {
         term: Term(9),
-        last: id(7, 7),
+        last: entry_id(7, 7),
         transfer: false,
     };
     node.receive_message(3, 8, Body::PreVote(question));
@@ -247,18 +250,18 @@ fn vote_is_rejected_while_leader_is_active() {
 #[test]
 fn transfer_vote_is_granted_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.take_sent();
     node.receive_message(
         3,
         2,
         Body::Vote(VoteRequest {
             term: Term(2),
-            last: id(1, 1),
+            last: entry_id(1, 1),
             transfer: true,
         }),
     );
-    assert_eq!(granted(&node.take_sent()), [(3, true)]);
+    assert_eq!(vote_results(&node.take_sent()), [(3, true)]);
 }
 
 /// Thesis §6.2: a leader steps down if no quorum responds within an election timeout.
@@ -286,7 +289,7 @@ fn empty_node_neither_campaigns_nor_votes() {
         Input::Message(Message {
             sender: sender(2),
             term: Term(1),
-            body: vote(1, id(0, 0)),
+            body: vote_request(1, entry_id(0, 0)),
         }),
     );
     let replies: Vec<(u64, Body)> = cluster
@@ -294,7 +297,7 @@ fn empty_node_neither_campaigns_nor_votes() {
         .drain(..)
         .map(|sent| (sent.1.0, sent.2.body))
         .collect();
-    assert_eq!(granted(&replies), [(2, false)]);
+    assert_eq!(vote_results(&replies), [(2, false)]);
 }
 
 /// A single voter does not wait for an election timeout.
@@ -311,7 +314,7 @@ fn single_voter_becomes_leader_on_first_tick() {
 #[test]
 fn timeout_now_starts_election_immediately() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.take_sent();
     node.receive_message(3, 1, Body::TimeoutNow);
     assert_eq!(

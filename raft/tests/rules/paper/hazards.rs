@@ -1,7 +1,9 @@
 //! Hazards of real disks, restarts and limits, numbered as in the design.
 
 use super::*;
-use raft::{Cleared, Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal};
+use raft::{
+    Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal, SuspicionCleared,
+};
 
 fn heartbeat_reply(round: u64) -> Body {
     Body::HeartbeatReply(HeartbeatReply {
@@ -15,11 +17,15 @@ fn heartbeat_reply(round: u64) -> Body {
 #[test]
 fn late_completion_does_not_confirm_overwritten_entry() {
     let mut node = NodeUnderTest::new();
-    node.hold_disk();
-    node.receive_message(2, 1, append(&[1, 1], 0, 0));
-    node.receive_message(3, 2, append(&[2], 0, 0));
-    node.receive_message(2, 3, append(&[1, 1, 3], 0, 0));
-    let tokens: Vec<_> = node.queue().iter().map(|persist| persist.token).collect();
+    node.pause_disk();
+    node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
+    node.receive_message(3, 2, append_request(&[2], 0, 0));
+    node.receive_message(2, 3, append_request(&[1, 1, 3], 0, 0));
+    let tokens: Vec<_> = node
+        .pending_writes()
+        .iter()
+        .map(|persist| persist.token)
+        .collect();
     node.cluster.step(OWN_ID, Input::Persisted(tokens[0]));
     assert_eq!(node.status().durable, Index(0));
     node.cluster.step(OWN_ID, Input::Persisted(tokens[2]));
@@ -36,7 +42,7 @@ fn other_incarnation_does_not_count_as_member() {
         boot: Boot(9),
         ..sender(2)
     };
-    node.receive_message_from(wiped, 1, accepted(2));
+    node.receive_message_from(wiped, 1, accepted_reply(2));
     node.receive_message_from(
         wiped,
         9,
@@ -46,7 +52,7 @@ fn other_incarnation_does_not_count_as_member() {
         }),
     );
     assert_eq!((node.status().committed, node.status().term), (Index(1), Term(1)));
-    node.receive_message(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(
         node.status().committed,
         Index(2),
@@ -60,7 +66,7 @@ fn other_incarnation_does_not_count_as_member() {
 #[test]
 fn candidate_of_other_incarnation_is_judged_by_log() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(3, 1, append(&[1], 0, 1));
+    node.receive_message(3, 1, append_request(&[1], 0, 1));
     node.tick(40);
     node.take_sent();
     let anew = Sender {
@@ -72,15 +78,15 @@ fn candidate_of_other_incarnation_is_judged_by_log() {
         last,
         transfer: false,
     };
-    node.receive_message_from(anew, 8, Body::PreVote(ask(id(1, 5))));
+    node.receive_message_from(anew, 8, Body::PreVote(ask(entry_id(1, 5))));
     let grant = VoteReply {
         term: Term(9),
         granted: true,
     };
     assert_eq!(node.take_sent(), [(2, Body::PreVoteReply(grant))]);
     node.receive_message_from(anew, 9, Body::Vote(ask(EntryId::default())));
-    node.receive_message_from(anew, 9, Body::Vote(ask(id(1, 5))));
-    assert_eq!(granted(&node.take_sent()), [(2, false), (2, true)]);
+    node.receive_message_from(anew, 9, Body::Vote(ask(entry_id(1, 5))));
+    assert_eq!(vote_results(&node.take_sent()), [(2, false), (2, true)]);
 }
 
 /// R23: the leader queries the snapshot progress of a member with a full disk after a delay, not after each rejection.
@@ -89,20 +95,21 @@ fn candidate_of_other_incarnation_is_judged_by_log() {
 fn member_with_full_disk_is_not_flooded_with_queries() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a", "b"]);
-    node.receive_message(2, 1, accepted(3));
+    node.receive_message(2, 1, accepted_reply(3));
     node.cluster.step(OWN_ID, Input::KeepMax(0));
     node.cluster.step(OWN_ID, Input::Compact(Index(3)));
     assert_eq!(node.status().base, Index(3));
     node.cluster.step(OWN_ID, Input::Unreachable(NodeId(3)));
     let questions = |node: &mut NodeUnderTest| {
-        let said = node.take_sent();
-        said.iter()
+        let output = node.take_sent();
+        output
+            .iter()
             .filter(|(to, body)| *to == 3 && matches!(body, Body::Snapshot(_)))
             .count()
     };
     assert_eq!(questions(&mut node), 1);
     let full = Sender {
-        space: Space::Critical,
+        space: DiskSpaceLevel::Critical,
         ..sender(3)
     };
     let election_ticks = cluster::small_config().election_ticks;
@@ -120,12 +127,12 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
 #[test]
 fn decreasing_terms_are_ignored() {
     let mut node = NodeUnderTest::new();
-    let before = Entry::seal(id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
+    let before = Entry::seal(entry_id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
     let data = Bytes::from_static(b"snapshot ");
     let piece = |term: u64| {
         Body::Snapshot(raft::SnapshotChunk {
             meta: raft::SnapshotMeta {
-                last: id(term, 9),
+                last: entry_id(term, 9),
                 checksum: before.checksum,
                 configuration: cluster::voters(&[1, 2, 3]),
                 size_bytes: data.len() as u64,
@@ -140,12 +147,12 @@ fn decreasing_terms_are_ignored() {
     assert_eq!(node.status().base, Index(0), "committed in a term to come");
     node.receive_message(2, 5, piece(5));
     assert_eq!(node.status().base, Index(9));
-    let after = Entry::seal(id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
+    let after = Entry::seal(entry_id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
     node.receive_message(
         2,
         5,
         Body::Append(raft::Append {
-            previous: id(3, 8),
+            previous: entry_id(3, 8),
             entries: vec![before.clone(), after],
             commit: Index(0),
         }),
@@ -177,7 +184,7 @@ fn snapshot_with_invalid_membership_is_ignored() {
         let mut node = NodeUnderTest::new();
         let data = Bytes::from_static(b"snapshot ");
         let meta = raft::SnapshotMeta {
-            last: id(3, 9),
+            last: entry_id(3, 9),
             checksum: Checksum(1),
             configuration,
             size_bytes: data.len() as u64,
@@ -202,13 +209,14 @@ fn entries_after_conflict_are_validated() {
     let mut node = NodeUnderTest::new();
     let append = |entries: [Entry; 2]| {
         Body::Append(raft::Append {
-            previous: id(0, 0),
+            previous: entry_id(0, 0),
             entries: entries.into(),
             commit: Index(0),
         })
     };
-    let command =
-        |term, index, previous| Entry::seal(id(term, index), EntryKind::Command, Bytes::new(), previous);
+    let command = |term, index, previous| {
+        Entry::seal(entry_id(term, index), EntryKind::Command, Bytes::new(), previous)
+    };
     let first = command(2, 1, Checksum(0));
     let second = command(3, 2, first.checksum);
     node.receive_message(2, 5, append([first, second]));
@@ -216,7 +224,7 @@ fn entries_after_conflict_are_validated() {
     node.take_sent();
     let other = command(3, 1, Checksum(0));
     let text = Bytes::from_static(b"not a membership");
-    let garbage = Entry::seal(id(3, 2), EntryKind::Configuration, text, other.checksum);
+    let garbage = Entry::seal(entry_id(3, 2), EntryKind::Configuration, text, other.checksum);
     let mut rotten = command(3, 2, other.checksum);
     rotten.payload = Bytes::from_static(b"not what was sealed");
     for second in [garbage, rotten] {
@@ -227,7 +235,7 @@ fn entries_after_conflict_are_validated() {
 
 /// Replies from before a restart describe a disk that may have lost data since.
 #[test]
-fn replies_of_earlier_boots_are_ignored() {
+fn replies_from_before_restart_are_ignored() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
     node.receive_message_from(
@@ -238,7 +246,7 @@ fn replies_of_earlier_boots_are_ignored() {
         1,
         heartbeat_reply(0),
     );
-    node.receive_message(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(node.status().committed, Index(1));
     node.receive_message_from(
         Sender {
@@ -246,7 +254,7 @@ fn replies_of_earlier_boots_are_ignored() {
             ..sender(2)
         },
         1,
-        accepted(2),
+        accepted_reply(2),
     );
     assert_eq!(node.status().committed, Index(2));
 }
@@ -255,10 +263,10 @@ fn replies_of_earlier_boots_are_ignored() {
 /// reset. It is cleared only when it has the entry that was the leader's last when the leader learned of the suspicion
 /// (R43).
 #[test]
-fn suspect_counts_again_only_after_refill() {
+fn suspect_member_counts_toward_quorum_only_after_catch_up() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a", "b"]);
-    node.receive_message(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(node.status().committed, Index(2));
     let suspect = Sender {
         boot: Boot(2),
@@ -269,19 +277,20 @@ fn suspect_counts_again_only_after_refill() {
     assert_eq!(node.status().peers[0].matched, Index(0));
     assert!(node.status().peers[0].suspect);
     node.take_sent();
-    node.receive_message_from(suspect, 1, accepted(2));
-    let is_clearing = |said: &[(u64, Body)]| said.iter().any(|(_, body)| matches!(body, Body::Cleared(_)));
+    node.receive_message_from(suspect, 1, accepted_reply(2));
+    let is_clearing =
+        |output: &[(u64, Body)]| output.iter().any(|(_, body)| matches!(body, Body::Cleared(_)));
     assert!(
         !is_clearing(&node.take_sent()),
         "cleared before it held all of the log"
     );
-    node.receive_message_from(suspect, 1, accepted(3));
+    node.receive_message_from(suspect, 1, accepted_reply(3));
     assert_eq!(
         node.status().committed,
         Index(2),
         "a suspect's acknowledgement was counted"
     );
-    let cleared = Cleared {
+    let cleared = SuspicionCleared {
         suspicion: Boot(2),
         boot: Boot(2),
     };
@@ -303,7 +312,7 @@ fn suspect_counts_again_only_after_refill() {
 
 /// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (R51).
 #[test]
-fn suspect_neither_votes_nor_campaigns() {
+fn suspect_member_neither_votes_nor_campaigns() {
     let mut node = NodeUnderTest::new();
     node.cluster.crash(OWN_ID);
     node.cluster
@@ -313,23 +322,23 @@ fn suspect_neither_votes_nor_campaigns() {
     assert_eq!(node.status().suspicion, Some(Boot(2)));
     node.tick(100);
     assert_eq!(node.status().role, RoleKind::Follower);
-    node.receive_message(2, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.take_sent()), [(2, false)]);
+    node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
+    assert_eq!(vote_results(&node.take_sent()), [(2, false)]);
 }
 
 /// The suspect state (possible data loss) is cleared only by a message whose two boot numbers (restart counters) match,
 /// and only once the change is durable.
 #[test]
-fn suspicion_is_cleared_only_on_match_and_after_sync() {
+fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     let mut node = NodeUnderTest::new();
     node.cluster.crash(OWN_ID);
     node.cluster
         .restart(OWN_ID, |disk, boot| disk.suspicion = Some(boot));
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.receive_message(
         2,
         1,
-        Body::Cleared(Cleared {
+        Body::Cleared(SuspicionCleared {
             suspicion: Boot(1),
             boot: Boot(2),
         }),
@@ -337,7 +346,7 @@ fn suspicion_is_cleared_only_on_match_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(Cleared {
+        Body::Cleared(SuspicionCleared {
             suspicion: Boot(2),
             boot: Boot(1),
         }),
@@ -345,22 +354,22 @@ fn suspicion_is_cleared_only_on_match_and_after_sync() {
     node.receive_message(
         3,
         1,
-        Body::Cleared(Cleared {
+        Body::Cleared(SuspicionCleared {
             suspicion: Boot(2),
             boot: Boot(2),
         }),
     );
-    node.hold_disk();
+    node.pause_disk();
     node.receive_message(
         2,
         1,
-        Body::Cleared(Cleared {
+        Body::Cleared(SuspicionCleared {
             suspicion: Boot(2),
             boot: Boot(2),
         }),
     );
     assert_eq!(node.status().suspicion, Some(Boot(2)));
-    node.release_disk();
+    node.resume_disk();
     assert_eq!(
         (node.status().suspicion, node.cluster.node(OWN_ID).disk.suspicion),
         (None, None)
@@ -415,7 +424,7 @@ fn proposals_over_limits_are_rejected_immediately() {
         assert!(propose(&mut node, 512).contains("is "));
     }
     assert!(propose(&mut node, 512).contains(&Refusal::Overloaded.to_string()));
-    node.receive_message(2, 1, accepted(4));
+    node.receive_message(2, 1, accepted_reply(4));
     assert!(propose(&mut node, 512).contains("is "));
 }
 
@@ -447,9 +456,9 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
 #[test]
 fn implausible_terms_are_ignored() {
     let mut node = NodeUnderTest::new_leader();
-    node.receive_message(2, u64::MAX, append(&[1], 0, 0));
-    node.receive_message(2, u64::MAX, vote(u64::MAX, id(u64::MAX, u64::MAX)));
-    node.receive_message(2, u64::MAX - 1, accepted(1));
+    node.receive_message(2, u64::MAX, append_request(&[1], 0, 0));
+    node.receive_message(2, u64::MAX, vote_request(u64::MAX, entry_id(u64::MAX, u64::MAX)));
+    node.receive_message(2, u64::MAX - 1, accepted_reply(1));
     assert_eq!(
         (node.status().term, node.status().role),
         (Term(1), RoleKind::Leader)
@@ -463,7 +472,7 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     let mut node = NodeUnderTest::new_leader();
     node.receive_message_from(
         Sender {
-            space: Space::Low,
+            space: DiskSpaceLevel::Low,
             ..sender(2)
         },
         1,
@@ -473,7 +482,7 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     assert_eq!(node.status().last, Index(2), "two of three still have room");
     node.receive_message_from(
         Sender {
-            space: Space::Low,
+            space: DiskSpaceLevel::Low,
             ..sender(3)
         },
         1,
@@ -481,13 +490,13 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     );
     node.take_transcript();
     node.cluster.propose(OWN_ID, &["b", "!c"]);
-    let told: Vec<String> = node
+    let reported: Vec<String> = node
         .take_transcript()
         .into_iter()
         .filter(|line| line.contains("proposal"))
         .collect();
     assert_eq!(
-        told,
+        reported,
         [
             "1 proposal 2 refused: disk space is low on a quorum",
             "1 proposal 3 is 3@1"
@@ -495,14 +504,14 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     );
 
     let mut node = NodeUnderTest::new();
-    node.cluster.step(OWN_ID, Input::Space(Space::Critical));
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.cluster.step(OWN_ID, Input::Space(DiskSpaceLevel::Critical));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     assert_eq!(node.take_sent(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
-    node.receive_message(3, 2, vote(2, id(1, 9)));
+    node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     node.tick(40);
-    node.receive_message(3, 2, vote(2, id(1, 9)));
+    node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     assert!(
-        granted(&node.take_sent()).contains(&(3, true)),
+        vote_results(&node.take_sent()).contains(&(3, true)),
         "term and vote are always written"
     );
 }
@@ -520,9 +529,9 @@ fn windows_must_fit_two_largest_entries() {
         incarnation: Incarnation(1),
         boot: Boot(1),
     };
-    assert!(Raft::new(config, identity, raft::Recovered::default(), 1).is_err());
+    assert!(Raft::new(config, identity, raft::RecoveredState::default(), 1).is_err());
     config.inflight_bytes_max = 3 << 20;
-    assert!(Raft::new(config, identity, raft::Recovered::default(), 1).is_ok());
+    assert!(Raft::new(config, identity, raft::RecoveredState::default(), 1).is_ok());
 }
 
 /// If a quorum responds to heartbeats but its disks accept no writes, the leader stays in office but never commits its
@@ -535,26 +544,27 @@ fn reads_fail_when_no_op_cannot_commit() {
     node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
     let asker = Body::ReadIndex(vec![ReadId(8)]);
     node.receive_message(3, 1, asker);
-    let mut told = (Vec::new(), Vec::new());
+    let mut reported = (Vec::new(), Vec::new());
     for _ in 0..100 {
         node.tick(1);
         node.receive_message(2, 1, heartbeat_reply(0));
-        told.0.extend(
+        reported.0.extend(
             node.take_transcript()
                 .into_iter()
                 .filter(|line| line.contains("read 7")),
         );
-        told.1
+        reported
+            .1
             .extend(node.take_sent().into_iter().filter_map(|(to, body)| match body {
                 Body::ReadIndexReply(reply) => Some((to, reply.ids, reply.result)),
                 _ => None,
             }));
     }
     assert_eq!(node.status().role, RoleKind::Leader, "it is heard");
-    assert_eq!(told.0.len(), 1, "{told:?}");
-    assert!(told.0[0].contains("refused"), "{told:?}");
+    assert_eq!(reported.0.len(), 1, "{reported:?}");
+    assert!(reported.0[0].contains("refused"), "{reported:?}");
     let refused = Err(Refusal::TermNotCommitted);
-    assert_eq!(told.1, [(3, vec![ReadId(8)], refused)]);
+    assert_eq!(reported.1, [(3, vec![ReadId(8)], refused)]);
 }
 
 /// R15: a snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not reset to
@@ -563,14 +573,14 @@ fn reads_fail_when_no_op_cannot_commit() {
 fn corrupt_snapshot_is_transferred_again() {
     let mut node = NodeUnderTest::new();
     let meta = raft::SnapshotMeta {
-        last: id(1, 9),
+        last: entry_id(1, 9),
         checksum: Checksum(99),
         configuration: cluster::voters(&[1, 2, 3]),
         size_bytes: 9,
         file_checksum: crc32fast::hash(b"snapshot "),
     };
-    node.receive_message(2, 1, append(&[1], 0, 0));
-    node.hold_disk();
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
+    node.pause_disk();
     let piece = |offset: u64, data: &'static [u8]| {
         Body::Snapshot(raft::SnapshotChunk {
             meta: meta.clone(),
@@ -581,7 +591,7 @@ fn corrupt_snapshot_is_transferred_again() {
     };
     node.receive_message(2, 1, piece(0, b"snapshot "));
     node.cluster.step(OWN_ID, Input::SnapshotRefused(meta.clone()));
-    node.release_disk();
+    node.resume_disk();
     let status = node.status();
     assert_eq!((status.base, status.last), (Index(0), Index(1)), "the log stays");
     node.take_sent();

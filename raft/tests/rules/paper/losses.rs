@@ -5,9 +5,9 @@ use super::*;
 use raft::{AcknowledgedEntry, Conflict, Heartbeat, ReadId};
 
 /// A node that has committed "a" and "b" in term 1, and is contacted by a leader of term 5.
-fn with_two_committed() -> NodeUnderTest {
+fn node_with_two_committed_entries() -> NodeUnderTest {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1], 0, 2));
+    node.receive_message(2, 1, append_request(&[1, 1], 0, 2));
     node.take_sent();
     assert_eq!(node.status().committed, Index(2));
     node
@@ -26,13 +26,13 @@ fn conflict_with_committed_entry_is_reported() {
         })
     };
     // The leader's first new entry has the index of a different committed entry.
-    let mut node = with_two_committed();
-    node.receive_message(3, 5, append(&[1, 5], 1, 0));
+    let mut node = node_with_two_committed_entries();
+    node.receive_message(3, 5, append_request(&[1, 5], 1, 0));
     assert_eq!(node.status().conflict, found(2, 5));
     assert!(node.take_sent().is_empty());
     // The leader probes whether the logs match at that index.
-    let mut node = with_two_committed();
-    node.receive_message(3, 5, append(&[1, 3, 5], 2, 0));
+    let mut node = node_with_two_committed_entries();
+    node.receive_message(3, 5, append_request(&[1, 3, 5], 2, 0));
     assert_eq!(node.status().conflict, found(2, 3));
     assert!(node.take_sent().is_empty());
     assert_eq!(
@@ -40,10 +40,10 @@ fn conflict_with_committed_entry_is_reported() {
         (Index(2), Index(2))
     );
     // Below the log base, only the order of terms reveals a conflict.
-    let mut node = with_two_committed();
+    let mut node = node_with_two_committed_entries();
     node.cluster.step(OWN_ID, Input::Compact(Index(2)));
     assert_eq!(node.status().base, Index(2));
-    node.receive_message(3, 5, append(&[5], 0, 0));
+    node.receive_message(3, 5, append_request(&[5], 0, 0));
     assert_eq!(node.status().conflict, found(2, 5));
     assert!(node.take_sent().is_empty());
 }
@@ -52,10 +52,10 @@ fn conflict_with_committed_entry_is_reported() {
 /// the only copy of an acknowledged write. A leader with a matching log resolves the conflict.
 #[test]
 fn conflict_persists_until_logs_match() {
-    let mut node = with_two_committed();
-    node.receive_message(3, 5, append(&[1, 5], 1, 0));
+    let mut node = node_with_two_committed_entries();
+    node.receive_message(3, 5, append_request(&[1, 5], 1, 0));
     let meta = raft::SnapshotMeta {
-        last: id(5, 9),
+        last: entry_id(5, 9),
         checksum: Checksum(9),
         configuration: cluster::voters(&[1, 2, 3]),
         size_bytes: 1,
@@ -77,7 +77,7 @@ fn conflict_persists_until_logs_match() {
     assert_eq!(node.status().base, Index(0));
     node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
     assert!(node.take_sent().is_empty(), "the leader is not asked");
-    node.receive_message(2, 6, append(&[1, 1, 6], 0, 0));
+    node.receive_message(2, 6, append_request(&[1, 1, 6], 0, 0));
     assert_eq!(node.status().conflict, None);
     assert_eq!(node.status().last, Index(3));
 }
@@ -92,11 +92,11 @@ fn restart_with_truncated_log(cluster: &mut Cluster, id: u64, last: usize) {
     });
 }
 
-fn three_with_four_entries() -> Cluster {
+fn three_node_cluster_with_four_entries() -> Cluster {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.propose(1, &["a", "b", "c"]);
-    cluster.settle();
+    cluster.deliver_all_messages();
     cluster.tick_all(4);
     assert_eq!(cluster.node(3).raft.status().last, Index(4));
     cluster
@@ -106,7 +106,7 @@ fn three_with_four_entries() -> Cluster {
 /// itself suspect, is refilled, and counts again.
 #[test]
 fn log_truncated_during_restart_is_refilled() {
-    let mut cluster = three_with_four_entries();
+    let mut cluster = three_node_cluster_with_four_entries();
     restart_with_truncated_log(&mut cluster, 3, 3);
     let mut was_suspect = false;
     for _ in 0..40 {
@@ -130,11 +130,11 @@ fn log_truncated_during_restart_is_refilled() {
 
 /// R53: an entry acknowledged before a restart does not count until it is acknowledged again.
 #[test]
-fn match_index_is_reconfirmed_after_each_boot() {
+fn match_index_is_reconfirmed_after_each_restart() {
     let mut node = NodeUnderTest::new_leader();
-    node.hold_disk();
+    node.pause_disk();
     node.cluster.propose(OWN_ID, &["a"]);
-    node.receive_message(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
     let anew = Sender {
         boot: Boot(2),
         ..sender(2)
@@ -147,7 +147,7 @@ fn match_index_is_reconfirmed_after_each_boot() {
             durable: Index(1),
         }),
     );
-    node.release_disk();
+    node.resume_disk();
     assert_eq!(
         node.status().committed,
         Index(1),
@@ -157,14 +157,14 @@ fn match_index_is_reconfirmed_after_each_boot() {
     node.tick(cluster::small_config().heartbeat_ticks);
     let held = AcknowledgedEntry {
         incarnation: Incarnation(20),
-        entry: id(1, 2),
+        entry: entry_id(1, 2),
     };
-    let told = node.take_sent().into_iter().find_map(|(to, body)| match body {
+    let reported = node.take_sent().into_iter().find_map(|(to, body)| match body {
         Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.held),
         _ => None,
     });
-    assert_eq!(told, Some(Some(held)));
-    node.receive_message_from(anew, 1, accepted(2));
+    assert_eq!(reported, Some(Some(held)));
+    node.receive_message_from(anew, 1, accepted_reply(2));
     assert_eq!(node.status().committed, Index(2));
 }
 
@@ -183,17 +183,17 @@ fn follower_missing_acknowledged_entry_becomes_suspect() {
         })
     };
     for (incarnation, entry, is_lost) in [
-        (10, id(2, 2), false),
-        (10, id(1, 1), false),
-        (10, id(0, 2), false),
-        (10, id(2, 3), true),
-        (10, id(0, 3), true),
-        (10, id(1, 2), true),
+        (10, entry_id(2, 2), false),
+        (10, entry_id(1, 1), false),
+        (10, entry_id(0, 2), false),
+        (10, entry_id(2, 3), true),
+        (10, entry_id(0, 3), true),
+        (10, entry_id(1, 2), true),
         // Acknowledged by another incarnation of this node ID.
-        (11, id(2, 3), false),
+        (11, entry_id(2, 3), false),
     ] {
         let mut node = NodeUnderTest::new();
-        node.receive_message(2, 2, append(&[1, 2], 0, 0));
+        node.receive_message(2, 2, append_request(&[1, 2], 0, 0));
         node.receive_message(2, 2, heartbeat(incarnation, entry));
         let expected = is_lost.then_some(Boot(1));
         assert_eq!(node.status().suspicion, expected, "{incarnation} {entry:?}");
@@ -210,14 +210,14 @@ fn boot_number_of_replaced_member_is_reset() {
         boot: Boot(50),
         ..sender(3)
     };
-    node.receive_message_from(old, 1, append(&[1], 0, 0));
+    node.receive_message_from(old, 1, append_request(&[1], 0, 0));
     let mut configuration = cluster::voters(&[1, 2, 3]);
     let member = configuration.members.get_mut(&NodeId(3)).expect("a voter");
     member.incarnation = Incarnation(99);
     let data = Bytes::from_static(b"snapshot ");
     let checksum = crc32fast::hash(&data);
     let meta = raft::SnapshotMeta {
-        last: id(2, 9),
+        last: entry_id(2, 9),
         checksum: Checksum(99),
         configuration,
         size_bytes: 9,
@@ -250,9 +250,9 @@ fn boot_number_of_replaced_member_is_reset() {
 /// R32: a data directory that was replaced by an older copy may end with an entry that was never committed. So the node
 /// cannot rely on the leader's view of its log.
 #[test]
-fn suspect_ignores_commit_index_in_heartbeats() {
+fn suspect_node_ignores_commit_index_in_heartbeats() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1], 0, 1));
+    node.receive_message(2, 1, append_request(&[1, 1], 0, 1));
     node.cluster.crash(OWN_ID);
     node.cluster
         .restart(OWN_ID, |disk, boot| disk.suspicion = Some(boot));
@@ -264,6 +264,6 @@ fn suspect_ignores_commit_index_in_heartbeats() {
     };
     node.receive_message(3, 2, Body::Heartbeat(heartbeat));
     assert_eq!(node.status().committed, Index(1));
-    node.receive_message(3, 2, append(&[1, 2], 1, 2));
+    node.receive_message(3, 2, append_request(&[1, 2], 1, 2));
     assert_eq!(node.status().committed, Index(2));
 }

@@ -5,7 +5,7 @@ use super::*;
 use crate::cluster::{describe_configuration, member, voters};
 use raft::{Change, Configuration, ProposalId, Refusal};
 
-fn change(node: &mut NodeUnderTest, change: Change) {
+fn request_change(node: &mut NodeUnderTest, change: Change) {
     node.cluster.step(
         OWN_ID,
         Input::Change {
@@ -15,7 +15,7 @@ fn change(node: &mut NodeUnderTest, change: Change) {
     );
 }
 
-fn refusal(node: &mut NodeUnderTest) -> Option<String> {
+fn take_rejection(node: &mut NodeUnderTest) -> Option<String> {
     node.take_transcript()
         .into_iter()
         .find_map(|line| line.split_once("refused: ").map(|parts| parts.1.to_owned()))
@@ -27,8 +27,11 @@ fn change_is_rejected_before_no_op_commits() {
     let mut node = NodeUnderTest::new();
     node.win_election();
     node.take_transcript();
-    change(&mut node, Change::Remove(NodeId(3)));
-    assert_eq!(refusal(&mut node), Some(Refusal::TermNotCommitted.to_string()));
+    request_change(&mut node, Change::Remove(NodeId(3)));
+    assert_eq!(
+        take_rejection(&mut node),
+        Some(Refusal::TermNotCommitted.to_string())
+    );
 }
 
 /// R5: one change at a time. A change is complete when its last configuration is committed.
@@ -36,20 +39,26 @@ fn change_is_rejected_before_no_op_commits() {
 fn changes_do_not_overlap() {
     let mut node = NodeUnderTest::new_leader();
     node.take_transcript();
-    change(&mut node, Change::Remove(NodeId(3)));
-    assert_eq!(refusal(&mut node), None);
-    change(&mut node, Change::Add(member(4)));
-    assert_eq!(refusal(&mut node), Some(Refusal::ChangeInProgress.to_string()));
-    node.receive_message(2, 1, accepted(2));
+    request_change(&mut node, Change::Remove(NodeId(3)));
+    assert_eq!(take_rejection(&mut node), None);
+    request_change(&mut node, Change::Add(member(4)));
+    assert_eq!(
+        take_rejection(&mut node),
+        Some(Refusal::ChangeInProgress.to_string())
+    );
+    node.receive_message(2, 1, accepted_reply(2));
     assert!(
         !node.status().configuration.is_joint(),
         "the leader leaves the joint membership by itself"
     );
-    change(&mut node, Change::Add(member(4)));
-    assert_eq!(refusal(&mut node), Some(Refusal::ChangeInProgress.to_string()));
-    node.receive_message(2, 1, accepted(3));
-    change(&mut node, Change::Add(member(4)));
-    assert_eq!(refusal(&mut node), None);
+    request_change(&mut node, Change::Add(member(4)));
+    assert_eq!(
+        take_rejection(&mut node),
+        Some(Refusal::ChangeInProgress.to_string())
+    );
+    node.receive_message(2, 1, accepted_reply(3));
+    request_change(&mut node, Change::Add(member(4)));
+    assert_eq!(take_rejection(&mut node), None);
 }
 
 /// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its entry
@@ -59,7 +68,12 @@ fn membership_is_rolled_back_on_truncation() {
     let mut node = NodeUnderTest::new();
     let mut wider = voters(&[1, 2, 3]);
     wider.members.insert(NodeId(4), member(4));
-    let entry = Entry::seal(id(1, 1), EntryKind::Configuration, wider.encode(), Checksum(0));
+    let entry = Entry::seal(
+        entry_id(1, 1),
+        EntryKind::Configuration,
+        wider.encode(),
+        Checksum(0),
+    );
     let append = Append {
         previous: EntryId::default(),
         entries: vec![entry],
@@ -67,7 +81,7 @@ fn membership_is_rolled_back_on_truncation() {
     };
     node.receive_message(2, 1, Body::Append(append));
     assert_eq!(node.status().configuration, wider);
-    node.receive_message(3, 2, super::append(&[2], 0, 0));
+    node.receive_message(3, 2, super::append_request(&[2], 0, 0));
     assert_eq!(node.status().configuration, voters(&[1, 2, 3]));
 }
 
@@ -75,18 +89,18 @@ fn membership_is_rolled_back_on_truncation() {
 #[test]
 fn joint_membership_requires_both_majorities() {
     let mut node = NodeUnderTest::new_leader();
-    change(&mut node, Change::Remove(NodeId(1)));
+    request_change(&mut node, Change::Remove(NodeId(1)));
     assert_eq!(
         describe_configuration(&node.status().configuration),
         "voters 2,3 and 1,2,3"
     );
-    node.receive_message(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(
         node.status().committed,
         Index(1),
         "1 and 2 are a majority of the old set, not of the new"
     );
-    node.receive_message(3, 1, accepted(2));
+    node.receive_message(3, 1, accepted_reply(2));
     assert_eq!(node.status().committed, Index(2));
 }
 
@@ -94,16 +108,16 @@ fn joint_membership_requires_both_majorities() {
 #[test]
 fn removed_leader_steps_down_after_commit() {
     let mut node = NodeUnderTest::new_leader();
-    change(&mut node, Change::Remove(NodeId(1)));
-    node.receive_message(2, 1, accepted(2));
-    node.receive_message(3, 1, accepted(2));
-    node.receive_message(2, 1, accepted(3));
+    request_change(&mut node, Change::Remove(NodeId(1)));
+    node.receive_message(2, 1, accepted_reply(2));
+    node.receive_message(3, 1, accepted_reply(2));
+    node.receive_message(2, 1, accepted_reply(3));
     assert_eq!(
         node.status().role,
         RoleKind::Leader,
         "its own copy does not count any more"
     );
-    node.receive_message(3, 1, accepted(3));
+    node.receive_message(3, 1, accepted_reply(3));
     assert_eq!(
         (node.status().role, node.status().committed),
         (RoleKind::Learner, Index(3))
@@ -125,10 +139,10 @@ fn removed_leader_steps_down_after_commit() {
 #[test]
 fn learner_is_promoted_after_catching_up() {
     let mut node = NodeUnderTest::new_leader();
-    change(&mut node, Change::Add(member(4)));
-    node.receive_message(4, 1, accepted(2));
+    request_change(&mut node, Change::Add(member(4)));
+    node.receive_message(4, 1, accepted_reply(2));
     assert_eq!(node.status().committed, Index(1), "a learner's copy was counted");
-    node.receive_message(2, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(
         describe_configuration(&node.status().configuration),
         "voters 1,2,3,4 and 1,2,3"
@@ -139,15 +153,15 @@ fn learner_is_promoted_after_catching_up() {
 #[test]
 fn slow_learner_is_not_promoted() {
     let mut node = NodeUnderTest::new_leader();
-    change(&mut node, Change::Add(member(4)));
-    node.receive_message(2, 1, accepted(2));
+    request_change(&mut node, Change::Add(member(4)));
+    node.receive_message(2, 1, accepted_reply(2));
     for _ in 0..11 {
         node.tick(1);
-        node.receive_message(2, 1, accepted(2));
+        node.receive_message(2, 1, accepted_reply(2));
     }
-    node.receive_message(4, 1, accepted(2));
+    node.receive_message(4, 1, accepted_reply(2));
     assert!(node.status().configuration.is_learner(NodeId(4)));
-    node.receive_message(4, 1, accepted(2));
+    node.receive_message(4, 1, accepted_reply(2));
     assert!(
         node.status().configuration.is_voter(NodeId(4)),
         "the next round was short"
@@ -164,8 +178,8 @@ fn learner_votes_when_candidate_counts_it_as_voter() {
     cluster.start(OWN_ID, disk, Boot(1));
     let mut node = NodeUnderTest { cluster };
     assert_eq!(node.status().role, RoleKind::Learner);
-    node.receive_message(2, 1, vote(1, id(0, 0)));
-    assert_eq!(granted(&node.take_sent()), [(2, true)]);
+    node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
+    assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
 }
 
 /// Changes that contradict the current membership are rejected with a reason. No-op changes succeed.
@@ -177,33 +191,33 @@ fn contradictory_changes_are_rejected() {
     moved.address = "n3:1".to_owned();
     let three = voters(&[1, 2, 3]);
     assert_eq!(
-        three.changed(&Change::Add(other.clone())),
+        three.with_change(&Change::Add(other.clone())),
         Err(Refusal::OtherIncarnation(NodeId(2)))
     );
     assert_eq!(
-        three.changed(&Change::Readdress(other)),
+        three.with_change(&Change::Readdress(other)),
         Err(Refusal::OtherIncarnation(NodeId(2)))
     );
     assert_eq!(
-        three.changed(&Change::Add(moved.clone())),
+        three.with_change(&Change::Add(moved.clone())),
         Err(Refusal::AddressTaken(NodeId(3)))
     );
     assert_eq!(
-        three.changed(&Change::Readdress(moved)),
+        three.with_change(&Change::Readdress(moved)),
         Err(Refusal::UnknownMember(NodeId(4)))
     );
     assert_eq!(
-        three.changed(&Change::Remove(NodeId(4))),
+        three.with_change(&Change::Remove(NodeId(4))),
         Err(Refusal::UnknownMember(NodeId(4)))
     );
-    assert_eq!(three.changed(&Change::Add(member(2))), Ok(None));
+    assert_eq!(three.with_change(&Change::Add(member(2))), Ok(None));
     assert_eq!(
-        voters(&[1]).changed(&Change::Remove(NodeId(1))),
+        voters(&[1]).with_change(&Change::Remove(NodeId(1))),
         Err(Refusal::LastVoter)
     );
     let mut elsewhere = member(2);
     elsewhere.address = "elsewhere:1".to_owned();
-    let readdressed: Configuration = three.changed(&Change::Readdress(elsewhere)).unwrap().unwrap();
+    let readdressed: Configuration = three.with_change(&Change::Readdress(elsewhere)).unwrap().unwrap();
     assert_eq!(readdressed.members[&NodeId(2)].address, "elsewhere:1");
     assert!(!readdressed.is_joint());
 }

@@ -3,8 +3,9 @@
 use super::*;
 use raft::{Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotMeta, SnapshotReply};
 
-fn appends(said: &[(u64, Body)], to: u64) -> Vec<(u64, Vec<u64>, u64)> {
-    said.iter()
+fn sent_appends(output: &[(u64, Body)], to: u64) -> Vec<(u64, Vec<u64>, u64)> {
+    output
+        .iter()
         .filter_map(|(receiver, body)| match body {
             Body::Append(append) if *receiver == to => {
                 let indices = append.entries.iter().map(|entry| entry.index().0).collect();
@@ -22,7 +23,7 @@ fn three_nodes_elect_replicate_and_apply() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.propose(1, &["a", "b"]);
-    cluster.settle();
+    cluster.deliver_all_messages();
     for id in 1..=3 {
         let node = cluster.node(id);
         assert_eq!(node.raft.status().leader, Some(NodeId(1)));
@@ -45,16 +46,16 @@ fn three_nodes_elect_replicate_and_apply() {
 #[test]
 fn append_after_gap_or_term_mismatch_is_rejected() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 5, append(&[1, 1, 4, 4], 0, 0));
+    node.receive_message(2, 5, append_request(&[1, 1, 4, 4], 0, 0));
     node.take_sent();
     let at = |asked| Append {
         previous: asked,
         entries: Vec::new(),
         commit: Index(9),
     };
-    node.receive_message(2, 5, Body::Append(at(id(5, 9))));
-    node.receive_message(2, 5, Body::Append(at(id(3, 4))));
-    node.receive_message(2, 5, Body::Append(at(id(0, 3))));
+    node.receive_message(2, 5, Body::Append(at(entry_id(5, 9))));
+    node.receive_message(2, 5, Body::Append(at(entry_id(3, 4))));
+    node.receive_message(2, 5, Body::Append(at(entry_id(0, 3))));
     let rejected = |asked, hint| {
         (
             2,
@@ -67,9 +68,9 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
     assert_eq!(
         node.take_sent(),
         [
-            rejected(9, id(4, 4)),
-            rejected(4, id(1, 2)),
-            rejected(3, id(0, 0))
+            rejected(9, entry_id(4, 4)),
+            rejected(4, entry_id(1, 2)),
+            rejected(3, entry_id(0, 0))
         ]
     );
     assert_eq!(node.status().committed, Index(0));
@@ -79,8 +80,8 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
 #[test]
 fn conflicting_entries_are_replaced() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 1));
-    node.receive_message(3, 2, append(&[1, 1, 2], 1, 2));
+    node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 1));
+    node.receive_message(3, 2, append_request(&[1, 1, 2], 1, 2));
     let disk = &node.cluster.node(OWN_ID).disk;
     let terms: Vec<u64> = disk.entries.iter().map(|entry| entry.term().0).collect();
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
@@ -90,25 +91,25 @@ fn conflicting_entries_are_replaced() {
 #[test]
 fn stale_append_does_not_truncate() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 0));
     node.take_sent();
-    node.receive_message(2, 1, append(&[1, 1], 0, 0));
-    node.receive_message(2, 1, append(&[1, 1, 1], 1, 0));
+    node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 0));
     assert_eq!(node.status().last, Index(4));
-    assert_eq!(node.take_sent(), [(2, accepted(2)), (2, accepted(3))]);
+    assert_eq!(node.take_sent(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
 }
 
 /// R12: an append from before a compaction has no effect, and triggers no request for compacted entries.
 #[test]
 fn append_before_log_base_is_harmless() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 4));
+    node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 4));
     node.cluster.step(OWN_ID, Input::Compact(Index(3)));
     assert_eq!(node.status().base, Index(3));
     node.take_sent();
-    node.receive_message(2, 1, append(&[1, 1], 0, 0));
-    node.receive_message(2, 1, append(&[1, 1, 1, 1, 1], 1, 0));
-    assert_eq!(node.take_sent(), [(2, accepted(3)), (2, accepted(5))]);
+    node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1, 1, 1, 1, 1], 1, 0));
+    assert_eq!(node.take_sent(), [(2, accepted_reply(3)), (2, accepted_reply(5))]);
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
@@ -116,10 +117,10 @@ fn append_before_log_base_is_harmless() {
 #[test]
 fn follower_acks_only_after_sync() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.take_sent();
-    node.hold_disk();
-    node.receive_message(2, 1, append(&[1, 1, 1], 1, 3));
+    node.pause_disk();
+    node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 3));
     assert!(node.take_sent().is_empty());
     assert_eq!(node.status().committed, Index(3));
     assert_eq!(
@@ -127,13 +128,13 @@ fn follower_acks_only_after_sync() {
         Index(1),
         "applied what is not durable here"
     );
-    node.receive_message(2, 1, append(&[1, 1, 1], 3, 3));
+    node.receive_message(2, 1, append_request(&[1, 1, 1], 3, 3));
     assert!(
         node.take_sent().is_empty(),
         "an empty append must not acknowledge what is not durable either"
     );
-    node.release_disk();
-    assert_eq!(node.take_sent(), [(2, accepted(3)), (2, accepted(3))]);
+    node.resume_disk();
+    assert_eq!(node.take_sent(), [(2, accepted_reply(3)), (2, accepted_reply(3))]);
     assert_eq!(node.status().applied, Index(3));
 }
 
@@ -142,16 +143,16 @@ fn follower_acks_only_after_sync() {
 #[test]
 fn leader_counts_itself_only_after_sync() {
     let mut node = NodeUnderTest::new_leader();
-    node.hold_disk();
+    node.pause_disk();
     node.cluster.propose(OWN_ID, &["a"]);
-    assert_eq!(appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
-    node.receive_message(2, 1, accepted(2));
+    assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(
         node.status().committed,
         Index(1),
         "one follower and an unsynced leader are no majority"
     );
-    node.release_disk();
+    node.resume_disk();
     assert_eq!(
         (node.status().committed, node.status().applied),
         (Index(2), Index(2))
@@ -162,15 +163,15 @@ fn leader_counts_itself_only_after_sync() {
 #[test]
 fn followers_commit_without_leader_sync() {
     let mut node = NodeUnderTest::new_leader();
-    node.hold_disk();
+    node.pause_disk();
     node.cluster.propose(OWN_ID, &["a"]);
-    node.receive_message(2, 1, accepted(2));
-    node.receive_message(3, 1, accepted(2));
+    node.receive_message(2, 1, accepted_reply(2));
+    node.receive_message(3, 1, accepted_reply(2));
     assert_eq!(
         (node.status().committed, node.status().applied),
         (Index(2), Index(1))
     );
-    node.release_disk();
+    node.resume_disk();
     assert_eq!(node.status().applied, Index(2));
 }
 
@@ -179,19 +180,19 @@ fn followers_commit_without_leader_sync() {
 #[test]
 fn older_terms_commit_only_with_current_term_entry() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(3, 2, append(&[1, 2], 0, 0));
+    node.receive_message(3, 2, append_request(&[1, 2], 0, 0));
     node.tick(30);
     node.take_sent();
     node.win_election();
     let leader = node.status();
     assert_eq!((leader.term, leader.last), (Term(3), Index(3)));
-    node.receive_message(2, 3, accepted(2));
+    node.receive_message(2, 3, accepted_reply(2));
     assert_eq!(
         node.status().committed,
         Index(0),
         "a majority holds entry 2, but it is of term 2"
     );
-    node.receive_message(2, 3, accepted(3));
+    node.receive_message(2, 3, accepted_reply(3));
     assert_eq!(node.status().committed, Index(3));
 }
 
@@ -202,7 +203,7 @@ fn appends_are_pipelined_within_window() {
     for payload in ["a", "b", "c", "d", "e", "f"] {
         node.cluster.propose(OWN_ID, &[payload]);
     }
-    let sent: Vec<_> = appends(&node.take_sent(), 2)
+    let sent: Vec<_> = sent_appends(&node.take_sent(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -211,8 +212,8 @@ fn appends_are_pipelined_within_window() {
         [vec![2], vec![3], vec![4], vec![5]],
         "four appends are the window"
     );
-    node.receive_message(2, 1, accepted(3));
-    let sent: Vec<_> = appends(&node.take_sent(), 2)
+    node.receive_message(2, 1, accepted_reply(3));
+    let sent: Vec<_> = sent_appends(&node.take_sent(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -240,7 +241,7 @@ fn lost_append_is_detected_by_next_heartbeat() {
     };
     node.receive_message(2, 1, Body::HeartbeatReply(reply));
     assert_eq!(
-        appends(&node.take_sent(), 2),
+        sent_appends(&node.take_sent(), 2),
         [(2, vec![], 1)],
         "asks before it sends anything twice"
     );
@@ -249,10 +250,10 @@ fn lost_append_is_detected_by_next_heartbeat() {
         1,
         Body::AppendReply(AppendReply::Rejected {
             asked: Index(2),
-            hint: id(1, 1),
+            hint: entry_id(1, 1),
         }),
     );
-    assert_eq!(appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
 }
 
 /// Design: the leader announces a new commit index immediately, in a separate message if there is nothing else to send.
@@ -261,10 +262,10 @@ fn commit_index_is_announced_immediately() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
     node.take_sent();
-    node.receive_message(2, 1, accepted(2));
-    let said = node.take_sent();
+    node.receive_message(2, 1, accepted_reply(2));
+    let output = node.take_sent();
     assert_eq!(
-        (appends(&said, 2), appends(&said, 3)),
+        (sent_appends(&output, 2), sent_appends(&output, 3)),
         (vec![(2, vec![], 2)], vec![(2, vec![], 2)])
     );
 }
@@ -274,12 +275,12 @@ fn commit_index_is_announced_immediately() {
 #[test]
 fn commit_announcement_is_not_acknowledged() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1], 0, 0));
-    assert_eq!(node.take_sent(), [(2, accepted(2))]);
-    node.receive_message(2, 1, append(&[1, 1], 2, 2));
+    node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
+    assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
+    node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
     assert_eq!((node.take_sent(), node.status().committed), (vec![], Index(2)));
-    node.receive_message(2, 1, append(&[1, 1], 2, 2));
-    assert_eq!(node.take_sent(), [(2, accepted(2))]);
+    node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
+    assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
 }
 
 /// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a heartbeat round that started after the read
@@ -303,7 +304,7 @@ fn read_waits_for_no_op_and_later_heartbeat_round() {
         !node.take_transcript().iter().any(is_read),
         "served before the no-op was committed"
     );
-    node.receive_message(2, 1, accepted(1));
+    node.receive_message(2, 1, accepted_reply(1));
     assert!(!node.take_transcript().iter().any(is_read));
     node.receive_message(
         2,
@@ -338,7 +339,7 @@ fn read_waits_for_no_op_and_later_heartbeat_round() {
 #[test]
 fn snapshot_keeps_matching_log_tail() {
     let mut node = NodeUnderTest::new();
-    node.receive_message(2, 1, append(&[1, 1, 1, 1], 0, 1));
+    node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 1));
     node.take_sent();
     let all = entries(&[1, 1, 1, 1]);
     let meta = SnapshotMeta {
@@ -356,7 +357,7 @@ fn snapshot_keeps_matching_log_tail() {
     };
     node.receive_message(2, 1, Body::Snapshot(chunk));
     let reply = SnapshotReply {
-        last: id(1, 3),
+        last: entry_id(1, 3),
         next_offset: 4,
         asked: None,
         installed: Some(Index(3)),

@@ -20,20 +20,24 @@ fn compaction_waits_for_pending_snapshot() {
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
-    cluster.settle();
+    cluster.deliver_all_messages();
     force_compaction(&mut cluster, 4);
     cluster.restart(3, |_, _| {});
-    cluster.hold_snapshots(1, true);
+    cluster.set_snapshots_paused(1, true);
     cluster.tick(1, 2);
-    cluster.settle();
+    cluster.deliver_all_messages();
     for text in ["d", "e", "f"] {
         cluster.propose(1, &[text]);
-        cluster.settle();
+        cluster.deliver_all_messages();
         let applied = cluster.node(1).raft.status().applied;
         cluster.step(1, Input::Compact(applied));
     }
-    assert_eq!(cluster.hold_snapshots(1, true), 1, "asked for one, and only once");
-    cluster.settle();
+    assert_eq!(
+        cluster.set_snapshots_paused(1, true),
+        1,
+        "asked for one, and only once"
+    );
+    cluster.deliver_all_messages();
     let status = cluster.node(3).raft.status();
     assert_eq!((status.base, status.last), (Index(4), Index(7)));
     // No member needs the entries any more.
@@ -47,15 +51,15 @@ fn compaction_waits_for_pending_snapshot() {
 fn snapshot_install_steps_are_ordered() {
     let mut node = NodeUnderTest::new();
     let meta = SnapshotMeta {
-        last: id(1, 9),
+        last: entry_id(1, 9),
         checksum: Checksum(99),
         configuration: cluster::voters(&[1, 2, 3]),
         size_bytes: 9,
         file_checksum: crc32fast::hash(b"snapshot "),
     };
-    node.receive_message(2, 1, append(&[1], 0, 0));
+    node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.take_sent();
-    node.hold_disk();
+    node.pause_disk();
     let data = Bytes::from_static(b"snapshot ");
     let checksum = crc32fast::hash(&data);
     node.receive_message(
@@ -69,7 +73,10 @@ fn snapshot_install_steps_are_ordered() {
         }),
     );
     assert_eq!(
-        (node.queue().len(), node.queue()[0].reset_to.is_some()),
+        (
+            node.pending_writes().len(),
+            node.pending_writes()[0].reset_to.is_some()
+        ),
         (1, false)
     );
     assert_eq!(
@@ -77,7 +84,7 @@ fn snapshot_install_steps_are_ordered() {
         (Index(1), Index(0)),
         "the log was cut too early"
     );
-    node.release_disk();
+    node.resume_disk();
     let status = node.status();
     assert_eq!(
         (status.base, status.last, status.applied),
@@ -94,7 +101,7 @@ fn snapshot_install_steps_are_ordered() {
         "{story:?}"
     );
     let installed = SnapshotReply {
-        last: id(1, 9),
+        last: entry_id(1, 9),
         next_offset: 9,
         asked: None,
         installed: Some(Index(9)),
@@ -105,7 +112,7 @@ fn snapshot_install_steps_are_ordered() {
 /// Writes entries, and allows the log to be compacted up to the applied index.
 fn write_and_compact(cluster: &mut Cluster, texts: &[&str]) {
     cluster.propose(1, texts);
-    cluster.settle();
+    cluster.deliver_all_messages();
     let applied = cluster.node(1).raft.status().applied;
     cluster.step(1, Input::Compact(applied));
 }
@@ -118,20 +125,20 @@ fn slow_install_is_not_repeated() {
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
-    cluster.settle();
+    cluster.deliver_all_messages();
     force_compaction(&mut cluster, 4);
     cluster.restart(3, |_, _| {});
     let mut installs = 0;
     for _ in 0..3 {
-        cluster.hold_snapshots(3, true);
+        cluster.set_snapshots_paused(3, true);
         for step in 0..60 * small_config().election_ticks {
             cluster.tick_all(1);
             if step % 10 == 0 {
                 write_and_compact(&mut cluster, &["x"]);
             }
         }
-        installs += cluster.hold_snapshots(3, false);
-        cluster.settle();
+        installs += cluster.set_snapshots_paused(3, false);
+        cluster.deliver_all_messages();
     }
     assert_eq!(installs, 1);
     let (leader, member) = (cluster.node(1).raft.status(), cluster.node(3).raft.status());
@@ -149,10 +156,10 @@ fn oversized_log_is_compacted_despite_lagging_member() {
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
-    cluster.settle();
+    cluster.deliver_all_messages();
     force_compaction(&mut cluster, 4);
     cluster.restart(3, |_, _| {});
-    cluster.hold_snapshots(3, true);
+    cluster.set_snapshots_paused(3, true);
     cluster.tick_all(20);
     for _ in 0..20 {
         write_and_compact(&mut cluster, &["x"]);
@@ -163,7 +170,7 @@ fn oversized_log_is_compacted_despite_lagging_member() {
     let status = cluster.node(1).raft.status();
     assert!(status.last.0 - status.base.0 <= 1 + 500 / Entry::OVERHEAD_BYTES as u64);
     cluster.step(1, Input::KeepMax(u64::MAX));
-    cluster.hold_snapshots(3, false);
+    cluster.set_snapshots_paused(3, false);
     cluster.tick_all(100);
     assert_eq!(
         cluster.node(3).raft.status().last,
@@ -220,7 +227,7 @@ fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64,
     cluster.crash(3);
     for n in 0..40 {
         cluster.propose(1, &[&format!("some text of a config {n}")]);
-        cluster.settle();
+        cluster.deliver_all_messages();
     }
     let applied = cluster.node(1).raft.status().applied;
     force_compaction(&mut cluster, applied.0);
@@ -232,14 +239,14 @@ fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64,
         pieces: 0,
         is_receiver_old,
     };
-    let mut patience = 100_000;
+    let mut timeout = 100_000;
     while cluster.node(3).raft.status().base == Index(0) {
         for id in [1, 2, 3] {
             cluster.tick(id, 1);
         }
         link.tick(&mut cluster);
-        patience -= 1;
-        assert!(patience > 0, "the snapshot never arrives");
+        timeout -= 1;
+        assert!(timeout > 0, "the snapshot never arrives");
     }
     let (meta, _) = cluster.node(1).disk.snapshot.as_ref().expect("one was made");
     let needed = meta.size_bytes.div_ceil(small_config().chunk_bytes_max as u64);
@@ -275,14 +282,14 @@ fn late_response_does_not_abort_snapshot_transfer() {
         leader
             .cluster
             .propose(OWN_ID, &[&format!("some text of a config {n}")]);
-        leader.receive_message(2, 1, accepted(2 + n));
+        leader.receive_message(2, 1, accepted_reply(2 + n));
     }
     force_compaction(&mut leader.cluster, 41);
     let rejected = AppendReply::Rejected {
         asked: Index(1),
         hint: EntryId::default(),
     };
-    leader.receive_message_from(restarted(3), 1, Body::AppendReply(rejected));
+    leader.receive_message_from(restarted_sender(3), 1, Body::AppendReply(rejected));
     let (last, first) = take_sent_chunks(&mut leader)
         .pop()
         .expect("the member needs a snapshot");
@@ -295,21 +302,21 @@ fn late_response_does_not_abort_snapshot_transfer() {
         })
     };
     assert_eq!(first, 0);
-    leader.receive_message_from(restarted(3), 1, answer(0, 0));
+    leader.receive_message_from(restarted_sender(3), 1, answer(0, 0));
     let mut reached = 0;
     while reached < 10 * small_config().chunk_bytes_max as u64 {
         let (_, offset) = take_sent_chunks(&mut leader).pop().expect("a next piece");
         reached = offset + small_config().chunk_bytes_max as u64;
-        leader.receive_message_from(restarted(3), 1, answer(reached, offset));
+        leader.receive_message_from(restarted_sender(3), 1, answer(reached, offset));
     }
     take_sent_chunks(&mut leader);
     let early = small_config().chunk_bytes_max as u64;
-    leader.receive_message_from(restarted(3), 1, answer(early, reached));
+    leader.receive_message_from(restarted_sender(3), 1, answer(early, reached));
     let (_, repeated) = take_sent_chunks(&mut leader)
         .pop()
         .expect("what seems to be lost");
     assert!(repeated < reached);
-    leader.receive_message_from(restarted(3), 1, answer(reached, early));
+    leader.receive_message_from(restarted_sender(3), 1, answer(reached, early));
     let next: Vec<u64> = take_sent_chunks(&mut leader)
         .into_iter()
         .map(|(_, offset)| offset)
@@ -317,7 +324,7 @@ fn late_response_does_not_abort_snapshot_transfer() {
     assert_eq!(next.first(), Some(&reached), "{next:?}");
 }
 
-fn restarted(id: u64) -> Sender {
+fn restarted_sender(id: u64) -> Sender {
     Sender {
         boot: Boot(2),
         ..sender(id)
@@ -326,10 +333,11 @@ fn restarted(id: u64) -> Sender {
 
 /// The snapshot chunks sent since the last call, each as the snapshot's last entry and the chunk's offset.
 fn take_sent_chunks(leader: &mut NodeUnderTest) -> Vec<(EntryId, u64)> {
-    let said = leader.take_sent().into_iter();
-    said.filter_map(|(_, body)| match body {
-        Body::Snapshot(chunk) => Some((chunk.meta.last, chunk.offset)),
-        _ => None,
-    })
-    .collect()
+    let output = leader.take_sent().into_iter();
+    output
+        .filter_map(|(_, body)| match body {
+            Body::Snapshot(chunk) => Some((chunk.meta.last, chunk.offset)),
+            _ => None,
+        })
+        .collect()
 }

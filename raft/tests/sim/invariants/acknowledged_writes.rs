@@ -9,12 +9,17 @@ use super::{CheckResult, Violation};
 
 /// Compares a member's final state with the history. [`super::exactly_once`] ensures that the history contains every
 /// acknowledged write, and [`super::state_machine_safety`] that the state matches its applied index.
-pub(crate) fn check(history: &History, told: Index, member: raft::NodeId, machine: &Machine) -> CheckResult {
+pub(crate) fn check(
+    history: &History,
+    reported: Index,
+    member: raft::NodeId,
+    machine: &Machine,
+) -> CheckResult {
     let applied = machine.applied.id.index;
-    if applied < told || applied != history.last() {
+    if applied < reported || applied != history.last_index() {
         let text = format!(
-            "member {member} holds {applied}, answered {told}, committed {}",
-            history.last()
+            "member {member} holds {applied}, answered {reported}, committed {}",
+            history.last_index()
         );
         return Err(Violation::new("acknowledged_writes", text));
     }

@@ -3,25 +3,25 @@
 
 use raft::{Configuration, Term};
 
-use super::suspects_do_not_count::Grants;
-use super::{CheckResult, MemberRegistry, Uid, Violation};
+use super::suspects_do_not_count::VoteGrants;
+use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 
 /// Checks a campaign in `term`. `asked` is the term that results from a leader's `TimeoutNow`.
 pub(crate) fn check_campaign(
     roll: &MemberRegistry,
     configuration: &Configuration,
-    uid: Uid,
+    uid: MemberUid,
     term: Term,
-    pre_grants: Grants,
+    pre_grants: VoteGrants,
     asked: Option<Term>,
 ) -> CheckResult {
-    if asked == Some(term) || roll.is_quorum(configuration, pre_grants.of(term) | uid.bit()) {
+    if asked == Some(term) || roll.is_quorum(configuration, pre_grants.voters_in_term(term) | uid.bit()) {
         return Ok(());
     }
     let text = format!(
         "member #{} campaigns in term {term} with the pre-votes {:#b}",
         uid.0,
-        pre_grants.of(term)
+        pre_grants.voters_in_term(term)
     );
     Err(Violation::new("bounded_terms", text))
 }

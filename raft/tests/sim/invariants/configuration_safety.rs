@@ -17,7 +17,7 @@ pub(crate) struct Memberships {
 
 impl Memberships {
     /// Creates the list from the memberships recovered from disk.
-    pub(crate) fn recovered(found: &[(Index, Configuration)]) -> Memberships {
+    pub(crate) fn from_recovered(found: &[(Index, Configuration)]) -> Memberships {
         let entries = found
             .iter()
             .map(|(index, configuration)| (*index, Arc::new(configuration.clone())));
@@ -53,7 +53,7 @@ impl Memberships {
     }
 
     /// Records a submitted write. Its entries are then passed to [`Memberships::append`] one by one.
-    pub(crate) fn submit(&mut self, persist: &Persist) {
+    pub(crate) fn record_write(&mut self, persist: &Persist) {
         if let Some(meta) = &persist.reset_to {
             self.reset(meta);
         }
@@ -81,7 +81,7 @@ impl Memberships {
     }
 
     /// Checks that the membership reported by the core matches its log.
-    pub(crate) fn check_reported(&self, configuration: &Configuration) -> CheckResult {
+    pub(crate) fn check_reported_membership(&self, configuration: &Configuration) -> CheckResult {
         if self
             .effective()
             .is_some_and(|in_force| **in_force == *configuration)

@@ -20,7 +20,7 @@ impl DefiniteRejections {
     }
 
     /// Checks an operation that took effect.
-    pub(crate) fn applied(&self, stamp: u64) -> CheckResult {
+    pub(crate) fn check_applied_operation(&self, stamp: u64) -> CheckResult {
         if self.refused.contains_key(&stamp) {
             report_violation(stamp)
         } else {

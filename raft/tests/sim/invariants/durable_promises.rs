@@ -46,5 +46,5 @@ fn is_durable_up_to(disk: &Disk, index: Index) -> bool {
 
 fn has_durable_entry(disk: &Disk, id: EntryId) -> bool {
     let log = disk.durable_log();
-    id.index < log.base.id.index || log.at(id.index).is_some_and(|at| at.id == id)
+    id.index < log.base.id.index || log.position_at_index(id.index).is_some_and(|at| at.id == id)
 }

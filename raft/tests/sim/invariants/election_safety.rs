@@ -2,16 +2,16 @@
 
 use raft::Term;
 
-use super::{CheckResult, Uid, Violation, WordMap};
+use super::{CheckResult, MemberUid, Violation, WordMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ElectionSafety {
-    leaders: WordMap<u64, Uid>,
+    leaders: WordMap<u64, MemberUid>,
 }
 
 impl ElectionSafety {
     /// Records that a node is the leader of a term, or sends messages as its leader.
-    pub(crate) fn leads(&mut self, uid: Uid, term: Term) -> CheckResult {
+    pub(crate) fn record_leader(&mut self, uid: MemberUid, term: Term) -> CheckResult {
         let leader = *self.leaders.entry(term.0).or_insert(uid);
         if leader != uid {
             let text = format!(

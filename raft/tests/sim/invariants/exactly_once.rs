@@ -3,7 +3,7 @@
 
 use raft::Index;
 
-use super::super::machine::Outcome;
+use super::super::machine::ApplyOutcome;
 use super::{CheckResult, Violation, WordMap};
 
 #[derive(Debug, Default)]
@@ -15,8 +15,8 @@ pub(crate) struct ExactlyOnce {
 impl ExactlyOnce {
     /// Records the outcome of the first application of an index. [`super::state_machine_safety`] ensures that later
     /// ones are identical.
-    pub(crate) fn applied(&mut self, index: Index, outcome: Outcome) -> CheckResult {
-        let Outcome::Written { op, stamp, .. } = outcome else {
+    pub(crate) fn record_applied_outcome(&mut self, index: Index, outcome: ApplyOutcome) -> CheckResult {
+        let ApplyOutcome::Written { op, stamp, .. } = outcome else {
             return Ok(());
         };
         match self.effects.insert(stamp, index) {

@@ -16,7 +16,7 @@ pub(crate) fn check(
 ) -> CheckResult {
     // Find the newest entry known to be committed before this term. The terms in which entries were first applied are
     // nearly ordered by index (except for entries in flight), so a short backward scan is enough.
-    let mut index = history.last();
+    let mut index = history.last_index();
     while index.0 > 0
         && history
             .get(index)
@@ -38,7 +38,7 @@ pub(crate) fn check(
 }
 
 /// Checks the first commit of a leader. `entry_term` is the term of the newest committed entry.
-pub(crate) fn first_commit(term: Term, entry_term: Term) -> CheckResult {
+pub(crate) fn check_first_commit_term(term: Term, entry_term: Term) -> CheckResult {
     if entry_term == term {
         return Ok(());
     }

@@ -30,7 +30,7 @@ impl ClientObservations {
 }
 
 /// Checks a read index returned by the core. `before` is the state that clients had observed when the read started.
-pub(crate) fn index(before: &ClientObservations, index: Index) -> CheckResult {
+pub(crate) fn check_read_index(before: &ClientObservations, index: Index) -> CheckResult {
     if index >= before.index {
         return Ok(());
     }

@@ -5,7 +5,7 @@
 
 use raft::{Entry, EntryId};
 
-use super::{Uid, Violation, WordMap};
+use super::{MemberUid, Violation, WordMap};
 
 #[derive(Clone, Copy, Debug)]
 struct SeenEntry {
@@ -24,7 +24,7 @@ impl LogMatching {
     pub(crate) fn record_append(&mut self, entry: &Entry) -> Result<bool, Violation> {
         let checksum = entry.checksum.0;
         let mut fresh = false;
-        let seen = self.entries.entry(key(entry.id)).or_insert_with(|| {
+        let seen = self.entries.entry(entry_key(entry.id)).or_insert_with(|| {
             fresh = true;
             SeenEntry { checksum, holders: 0 }
         });
@@ -40,18 +40,18 @@ impl LogMatching {
     }
 
     /// Records that a member that is not suspected of data loss has this entry on stable storage.
-    pub(crate) fn record_durable(&mut self, entry: &Entry, uid: Uid) {
-        if let Some(seen) = self.entries.get_mut(&key(entry.id)) {
+    pub(crate) fn record_durable(&mut self, entry: &Entry, uid: MemberUid) {
+        if let Some(seen) = self.entries.get_mut(&entry_key(entry.id)) {
             seen.holders |= uid.bit();
         }
     }
 
     /// Members that have stored the entry durably.
-    pub(crate) fn holders(&self, id: EntryId) -> u64 {
-        self.entries.get(&key(id)).map_or(0, |seen| seen.holders)
+    pub(crate) fn members_with_entry(&self, id: EntryId) -> u64 {
+        self.entries.get(&entry_key(id)).map_or(0, |seen| seen.holders)
     }
 }
 
-fn key(id: EntryId) -> (u64, u64) {
+fn entry_key(id: EntryId) -> (u64, u64) {
     (id.index.0, id.term.0)
 }

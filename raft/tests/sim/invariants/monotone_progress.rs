@@ -16,7 +16,7 @@ pub(crate) struct Cursors {
 
 impl Cursors {
     /// Creates the cursors at startup, with the term recovered from disk.
-    pub(crate) fn starting(term: Term) -> Cursors {
+    pub(crate) fn at_startup(term: Term) -> Cursors {
         Cursors {
             term,
             ..Cursors::default()
@@ -24,21 +24,21 @@ impl Cursors {
     }
 
     /// Checks the term that the core reports.
-    pub(crate) fn term(&mut self, term: Term) -> CheckResult {
+    pub(crate) fn check_term(&mut self, term: Term) -> CheckResult {
         check_monotonic("term", self.term.0, term.0)?;
         self.term = term;
         Ok(())
     }
 
     /// Checks the token of a submitted write.
-    pub(crate) fn token(&mut self, token: Token) -> CheckResult {
+    pub(crate) fn check_write_token(&mut self, token: Token) -> CheckResult {
         check_monotonic("token", self.token.0 + 1, token.0)?;
         self.token = token;
         Ok(())
     }
 
     /// Checks the commit index in the hard state.
-    pub(crate) fn commit(&mut self, commit: Index) -> CheckResult {
+    pub(crate) fn check_commit_index(&mut self, commit: Index) -> CheckResult {
         check_monotonic("commit", self.commit.0, commit.0)?;
         self.commit = commit;
         Ok(())
@@ -61,7 +61,7 @@ pub(crate) fn check_apply(disk: &Disk, previous: Index, entry: &Entry) -> CheckR
         let text = format!("index {} is to be applied after {previous}", entry.index());
         return Err(Violation::new("monotone_progress", text));
     }
-    let durable = disk.durable_log().at(entry.index());
+    let durable = disk.durable_log().position_at_index(entry.index());
     if durable.is_none_or(|at| at.checksum != entry.checksum) {
         let text = format!("{:?} is to be applied, the own disk has {durable:?}", entry.id);
         return Err(Violation::new("monotone_progress", text));

@@ -14,7 +14,7 @@ pub(crate) fn check<'a>(
     id: EntryId,
     configurations: impl Iterator<Item = &'a Configuration>,
 ) -> CheckResult {
-    let holders = logs.holders(id);
+    let holders = logs.members_with_entry(id);
     let mut known = false;
     for configuration in configurations {
         if roll.is_quorum(configuration, holders) {

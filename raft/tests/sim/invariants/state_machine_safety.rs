@@ -7,7 +7,7 @@ use super::super::machine::Machine;
 use super::{CheckResult, Violation};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Committed {
+pub(crate) struct CommittedEntry {
     pub(crate) at: LogBase,
     /// The term of the node that applied it first; the commit happened in this term or before.
     pub(crate) seen_in: Term,
@@ -17,23 +17,23 @@ pub(crate) struct Committed {
 /// The global history of committed entries.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    entries: Vec<Committed>,
+    entries: Vec<CommittedEntry>,
 }
 
 impl History {
     /// Highest index that any node has applied.
-    pub(crate) fn last(&self) -> Index {
+    pub(crate) fn last_index(&self) -> Index {
         Index(self.entries.len() as u64)
     }
 
     /// The entry committed at an index (starting at 1).
-    pub(crate) fn get(&self, index: Index) -> Option<&Committed> {
+    pub(crate) fn get(&self, index: Index) -> Option<&CommittedEntry> {
         self.entries.get((index.0 as usize).checked_sub(1)?)
     }
 
     /// Records that a node has applied this entry, and checks its resulting state. Returns whether it is the first node
     /// to apply the entry.
-    pub(crate) fn applied(
+    pub(crate) fn record_applied_entry(
         &mut self,
         entry: &Entry,
         machine: &Machine,
@@ -45,13 +45,13 @@ impl History {
         };
         let fingerprint = fingerprint(machine);
         match self.get(entry.index()) {
-            Some(first) => check(*first, at, fingerprint).map(|()| false),
+            Some(first) => check_matches_first_application(*first, at, fingerprint).map(|()| false),
             None => {
-                if entry.index() != self.last().next() {
-                    let text = format!("index {} is applied after {}", entry.index(), self.last());
+                if entry.index() != self.last_index().next() {
+                    let text = format!("index {} is applied after {}", entry.index(), self.last_index());
                     return Err(Violation::new("state_machine_safety", text));
                 }
-                self.entries.push(Committed {
+                self.entries.push(CommittedEntry {
                     at,
                     seen_in: term,
                     fingerprint,
@@ -67,7 +67,7 @@ impl History {
             return Ok(());
         }
         match self.get(machine.applied.id.index) {
-            Some(first) => check(*first, machine.applied, fingerprint(machine)),
+            Some(first) => check_matches_first_application(*first, machine.applied, fingerprint(machine)),
             None => Err(Violation::new(
                 "state_machine_safety",
                 format!(
@@ -79,7 +79,7 @@ impl History {
     }
 }
 
-fn check(first: Committed, at: LogBase, fingerprint: u64) -> CheckResult {
+fn check_matches_first_application(first: CommittedEntry, at: LogBase, fingerprint: u64) -> CheckResult {
     if first.at != at {
         let text = format!(
             "index {}: {:?} was applied, now {:?}",

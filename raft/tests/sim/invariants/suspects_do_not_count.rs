@@ -6,10 +6,10 @@ use raft::{Body, Configuration, Index, Message, NodeId, Term};
 
 use super::super::disk::Disk;
 use super::state_machine_safety::History;
-use super::{CheckResult, MemberRegistry, Uid, Violation};
+use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 
 /// Checks an outgoing message against the disk of its sender.
-pub(crate) fn message(message: &Message, disk: &Disk) -> CheckResult {
+pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckResult {
     let says = message.sender.suspicion;
     if disk.mark.suspicion.is_some() && says.is_none() && !disk.is_raising {
         let text = format!("a suspect hides it: {message:?}");
@@ -29,10 +29,15 @@ pub(crate) fn message(message: &Message, disk: &Disk) -> CheckResult {
 
 /// Checks a node whose suspect state (possible data loss) was cleared: its disk must again contain all entries that
 /// were committed when the corruption was detected (R43, R44).
-pub(crate) fn check_cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &History) -> CheckResult {
+pub(crate) fn check_suspicion_cleared(
+    id: NodeId,
+    disk: &Disk,
+    lost_at: Index,
+    history: &History,
+) -> CheckResult {
     let log = disk.durable_log();
     let committed = history.get(lost_at).map(|committed| committed.at);
-    if lost_at < log.base.id.index || committed.is_none() || log.at(lost_at) == committed {
+    if lost_at < log.base.id.index || committed.is_none() || log.position_at_index(lost_at) == committed {
         return Ok(());
     }
     let text = format!(
@@ -44,13 +49,13 @@ pub(crate) fn check_cleared(id: NodeId, disk: &Disk, lost_at: Index, history: &H
 
 /// Vote grants that a node has received, by term. Only the last few terms are kept.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Grants {
+pub(crate) struct VoteGrants {
     by_term: [(Term, u64); 8],
 }
 
-impl Grants {
+impl VoteGrants {
     /// Records a delivered vote grant.
-    pub(crate) fn granted(&mut self, term: Term, uid: Uid) {
+    pub(crate) fn record_grant(&mut self, term: Term, uid: MemberUid) {
         let known = self.by_term.iter().position(|(asked, _)| *asked == term);
         let place = known.unwrap_or_else(|| {
             // Evict the oldest term.
@@ -64,7 +69,7 @@ impl Grants {
     }
 
     /// Members that granted their vote in this term.
-    pub(crate) fn of(&self, term: Term) -> u64 {
+    pub(crate) fn voters_in_term(&self, term: Term) -> u64 {
         self.by_term
             .iter()
             .find(|(asked, _)| *asked == term)
@@ -76,16 +81,16 @@ impl Grants {
 pub(crate) fn check_elected_by_quorum(
     roll: &MemberRegistry,
     configuration: &Configuration,
-    uid: Uid,
+    uid: MemberUid,
     term: Term,
-    grants: Grants,
+    grants: VoteGrants,
     suspect: bool,
 ) -> CheckResult {
-    if suspect || !roll.is_quorum(configuration, grants.of(term) | uid.bit()) {
+    if suspect || !roll.is_quorum(configuration, grants.voters_in_term(term) | uid.bit()) {
         let text = format!(
             "member #{} leads term {term} with the votes {:#b}",
             uid.0,
-            grants.of(term)
+            grants.voters_in_term(term)
         );
         return Err(Violation::new("suspects_do_not_count", text));
     }

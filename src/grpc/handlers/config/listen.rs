@@ -12,11 +12,11 @@ use proto::nacos::config::{
 use proto::nacos::{Message, Response};
 use tokio::sync::oneshot;
 
-use super::{TAG_HEADER, client_tag, name};
+use super::{TAG_HEADER, client_tag, config_name};
 use crate::grpc::connection::Client;
-use crate::grpc::dispatch::{Call, EncodedResponse, Failure, Row, bad_body};
+use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response};
 use crate::grpc::gateway::Gateway;
-use crate::grpc::guard::{self, Check};
+use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
@@ -24,7 +24,7 @@ use crate::service::access::review::PermissionReview;
 use crate::service::clients::Clients;
 use crate::service::config::ServedVersion;
 use crate::service::config::listen::ListenedConfig;
-use crate::service::config::watch::{ConfigNotification, ConfigWatch, ListenerInfo, Pusher};
+use crate::service::config::watch::{ConfigNotification, ConfigPusher, ConfigWatch, ListenerInfo};
 use domain::access::{Action, Resource};
 use domain::config::ClientConfigVersion;
 use domain::model::ConfigKey;
@@ -36,7 +36,7 @@ use engine::error::Error;
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The response borrows from the changed configs, which live only as long as the handler.
-pub(super) const ROWS: &[Row] = &[Row {
+pub(super) const ROWS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigBatchListenRequest::TYPE,
     run: listen,
 }];
@@ -45,22 +45,22 @@ fn listen(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         let request: ConfigBatchListenRequest<'_> = match call.payload.read() {
             Ok(request) => request,
-            Err(error) => return bad_body(&call, &error),
+            Err(error) => return malformed_body_response(&call, &error),
         };
         let id = request.request_id.clone();
-        let changed = changed(&call, &request).await;
+        let changed = find_changed_configs(&call, &request).await;
         let answer = changed.as_deref().map(render).map_err(Clone::clone);
-        EncodedResponse::of(answer, id)
+        EncodedResponse::from_result(answer, id)
     })
 }
 
-async fn changed(
+async fn find_changed_configs(
     call: &Call,
     request: &ConfigBatchListenRequest<'_>,
 ) -> Result<Vec<ListenedConfig>, Failure> {
     call.check_admitted()?;
-    let admitted = guard::admit(call, request).await;
-    let entries = request.config_listen_contexts.iter().map(entry);
+    let admitted = guard::authorize_request(call, request).await;
+    let entries = request.config_listen_contexts.iter().map(parse_listened_config);
     let entries = entries.collect::<Result<Vec<_>, Failure>>();
     if !request.listen {
         admitted?;
@@ -71,22 +71,23 @@ async fn changed(
     }
     // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
     call.check_not_evacuated()?;
-    let rights = call.rights();
+    let rights = call.client_permissions();
     if !rights.is_authenticated() {
         admitted.clone()?;
     }
-    let may_read = |entry: &ListenedConfig| rights.permit(&read(&entry.key));
+    let may_read =
+        |entry: &ListenedConfig| rights.satisfies_requirement(&config_read_requirement(&entry.key));
     let (allowed, withheld): (Vec<_>, Vec<_>) = entries?.into_iter().partition(may_read);
-    let listening = ConfigListenerState::of(&call.client, &call.gateway, client_tag(call))
+    let listening = ConfigListenerState::get_or_create(&call.client, &call.gateway, client_tag(call))
         .ok_or(Failure::unregistered())?;
     if !withheld.is_empty() {
         let watch = &listening.watch;
         watch
             .withhold(withheld)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
-        call.connections().mark_withheld(&call.client);
+        call.connections().record_withheld_pushes(&call.client);
         if admitted.is_ok() {
-            guard::record_omitted(call);
+            guard::record_omitted_resource(call);
         }
     }
     admitted?;
@@ -98,12 +99,12 @@ async fn changed(
 }
 
 /// The permission required to be notified of a config.
-fn read(key: &ConfigKey) -> AccessRequirement<'_> {
+fn config_read_requirement(key: &ConfigKey) -> AccessRequirement<'_> {
     AccessRequirement::Resource(Resource::config(key), Action::Read)
 }
 
-fn entry(context: &ListenContext<'_>) -> Result<ListenedConfig, Failure> {
-    let name = name(&context.tenant, &context.group, &context.data_id);
+fn parse_listened_config(context: &ListenContext<'_>) -> Result<ListenedConfig, Failure> {
+    let name = config_name(&context.tenant, &context.group, &context.data_id);
     Ok(ListenedConfig::new(
         &name,
         ClientConfigVersion::parse(&context.md5),
@@ -131,7 +132,7 @@ pub(super) fn record_read(call: &Call, key: &ConfigKey) -> bool {
 }
 
 /// Records which version of a config the client has received over its connection.
-pub(super) fn record_received(call: &Call, key: &ConfigKey, reading: &ServedVersion) {
+pub(super) fn record_received_version(call: &Call, key: &ConfigKey, reading: &ServedVersion) {
     if let Some(listening) = call.client.find_extension::<ConfigListenerState>() {
         listening.watch.record_received(key, reading.md5());
     }
@@ -140,16 +141,16 @@ pub(super) fn record_received(call: &Call, key: &ConfigKey, reading: &ServedVers
 /// Called when a client has registered. Some SDKs send their listen requests only after a delay; until then, such a
 /// client is notified of all changes.
 pub(in crate::grpc) fn expect_listeners(client: &Arc<Client>, gateway: &Gateway) {
-    if who(client, None).reports_configs_late() {
+    if listener_info(client, None).reports_configs_late() {
         let tag = client.setup.label(TAG_HEADER).filter(|tag| !tag.is_empty());
         // `None` if the client has already disconnected.
-        drop(ConfigListenerState::of(client, gateway, tag));
+        drop(ConfigListenerState::get_or_create(client, gateway, tag));
     }
 }
 
 /// Called immediately before the client's stream ends. Some SDKs would take seconds to notice that. They are sent a
 /// config notification, so that they send a request and thereby connect to another node immediately.
-pub(in crate::grpc) fn prompt_reconnect(client: &Client) {
+pub(in crate::grpc) fn trigger_reconnect(client: &Client) {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return;
     };
@@ -167,7 +168,7 @@ pub(in crate::grpc) fn prompt_reconnect(client: &Client) {
 }
 
 /// Withholds configs that the client may not read, and resumes notifications for those that it may.
-pub(in crate::grpc) fn review_listeners(
+pub(in crate::grpc) fn recheck_listener_permissions(
     client: &Client,
     gateway: &Gateway,
     rights: &ClientPermissions<'_>,
@@ -175,22 +176,24 @@ pub(in crate::grpc) fn review_listeners(
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return PermissionReview::default();
     };
-    let mut may_read = |key: &ConfigKey| rights.permit(&read(key));
+    let mut may_read = |key: &ConfigKey| rights.satisfies_requirement(&config_read_requirement(key));
     gateway
         .services()
         .configs
-        .review_watch(&listening.watch, &mut may_read)
+        .recheck_watch_permissions(&listening.watch, &mut may_read)
 }
 
 /// Returns whether the client listens to a config that it may not read.
-pub(in crate::grpc) fn has_forbidden(client: &Client, check: &mut Check<'_>) -> bool {
+pub(in crate::grpc) fn listens_to_forbidden_config(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let keys = client
         .find_extension::<ConfigListenerState>()
         .map(|listening| listening.watch.keys());
-    keys.into_iter().flatten().any(|key| check(read(&key)).is_err())
+    keys.into_iter()
+        .flatten()
+        .any(|key| check(config_read_requirement(&key)).is_err())
 }
 
-fn who<'a>(client: &'a Client, tag: Option<&'a str>) -> ListenerInfo<'a> {
+fn listener_info<'a>(client: &'a Client, tag: Option<&'a str>) -> ListenerInfo<'a> {
     ListenerInfo {
         id: &client.id,
         ip: &client.setup.client_ip,
@@ -223,10 +226,14 @@ impl Drop for ConfigListenerState {
 impl ConfigListenerState {
     /// The client's listener state. On its first listen request, creates the state and starts the notification task.
     /// `None` if the client is unregistered.
-    fn of(client: &Arc<Client>, gateway: &Gateway, tag: Option<&str>) -> Option<Arc<ConfigListenerState>> {
+    fn get_or_create(
+        client: &Arc<Client>,
+        gateway: &Gateway,
+        tag: Option<&str>,
+    ) -> Option<Arc<ConfigListenerState>> {
         client.extension(|| {
             let services = Arc::clone(gateway.services());
-            let watch = Arc::new(services.configs.open_watch(&who(client, tag)));
+            let watch = Arc::new(services.configs.open_watch(&listener_info(client, tag)));
             let (alive, gone) = oneshot::channel::<Infallible>();
             let pusher = ConfigStreamPusher {
                 client: Arc::clone(client),
@@ -236,7 +243,7 @@ impl ConfigListenerState {
             gateway.stopping.spawn_while_running(async move {
                 tokio::select! {
                     _ = gone => {}
-                    unresponsive = services.configs.notify(&watched, &pusher) => {
+                    unresponsive = services.configs.run_notifier(&watched, &pusher) => {
                         let client = &pusher.client;
                         tracing::info!(remote = %client.remote, "disconnected client: {unresponsive}");
                         client.close();
@@ -259,13 +266,13 @@ struct ConfigStreamPusher {
     services: Arc<Services>,
 }
 
-impl Pusher for ConfigStreamPusher {
+impl ConfigPusher for ConfigStreamPusher {
     /// NOTE: the client may not have presented its credentials yet. Some SDKs send their first authenticated request up
     /// to a minute after a reconnect, and are notified of changes until then. A notification contains only the name of
     /// a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
-        let rights = ClientPermissions::of(Some(&self.services.access), &self.client);
-        !rights.is_authenticated() || rights.permit(&read(key))
+        let rights = ClientPermissions::for_client(Some(&self.services.access), &self.client);
+        !rights.is_authenticated() || rights.satisfies_requirement(&config_read_requirement(key))
     }
 
     fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {

@@ -24,10 +24,10 @@ pub(super) trait FuzzyMessages: Watchable {
     type Sync<'a>: Message;
 
     /// The message for a name that was added or removed.
-    fn change<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a>;
+    fn change_message<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a>;
 
     /// The message for one batch of a sync, or for its end.
-    fn sync<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a>;
+    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a>;
 }
 
 impl FuzzyMessages for ConfigKey {
@@ -38,20 +38,20 @@ impl FuzzyMessages for ConfigKey {
     type ChangeNotice<'a> = ConfigFuzzyWatchChangeNotifyRequest<'a>;
     type Sync<'a> = ConfigFuzzyWatchSyncRequest<'a>;
 
-    fn change<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a> {
+    fn change_message<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a> {
         ConfigFuzzyWatchChangeNotifyRequest {
             request_id: Some(id),
             group_key: key.into(),
-            change_type: config_changed(exists).into(),
+            change_type: config_change_type(exists).into(),
             ..ConfigFuzzyWatchChangeNotifyRequest::default()
         }
     }
 
-    fn sync<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a> {
-        let sync = SyncBatch::of(notice);
+    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a> {
+        let sync = SyncBatch::from_notification(notice);
         let contexts = sync.contexts.iter().map(|(key, exists)| FuzzyWatchContext {
             group_key: key.as_str().into(),
-            changed_type: config_changed(*exists).into(),
+            changed_type: config_change_type(*exists).into(),
         });
         ConfigFuzzyWatchSyncRequest {
             request_id: Some(id),
@@ -73,21 +73,21 @@ impl FuzzyMessages for ServiceKey {
     type ChangeNotice<'a> = NamingFuzzyWatchChangeNotifyRequest<'a>;
     type Sync<'a> = NamingFuzzyWatchSyncRequest<'a>;
 
-    fn change<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a> {
+    fn change_message<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a> {
         NamingFuzzyWatchChangeNotifyRequest {
             request_id: Some(id),
             sync_type: "FUZZY_WATCH_RESOURCE_CHANGED".into(),
             service_key: key.into(),
-            changed_type: service_changed(exists).into(),
+            changed_type: service_change_type(exists).into(),
             ..NamingFuzzyWatchChangeNotifyRequest::default()
         }
     }
 
-    fn sync<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a> {
-        let sync = SyncBatch::of(notice);
+    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a> {
+        let sync = SyncBatch::from_notification(notice);
         let contexts = sync.contexts.iter().map(|(key, exists)| ServiceWatchContext {
             service_key: key.as_str().into(),
-            changed_type: service_changed(*exists).into(),
+            changed_type: service_change_type(*exists).into(),
         });
         NamingFuzzyWatchSyncRequest {
             request_id: Some(id),
@@ -112,7 +112,7 @@ struct SyncBatch<'a> {
 }
 
 impl SyncBatch<'_> {
-    fn of(notice: &FuzzyNotice) -> SyncBatch<'_> {
+    fn from_notification(notice: &FuzzyNotice) -> SyncBatch<'_> {
         match notice {
             FuzzyNotice::Batch {
                 pattern,
@@ -140,14 +140,14 @@ impl SyncBatch<'_> {
     }
 }
 
-fn config_changed(exists: bool) -> &'static str {
+fn config_change_type(exists: bool) -> &'static str {
     match exists {
         true => "ADD_CONFIG",
         false => "DELETE_CONFIG",
     }
 }
 
-fn service_changed(exists: bool) -> &'static str {
+fn service_change_type(exists: bool) -> &'static str {
     match exists {
         true => "ADD_SERVICE",
         false => "DELETE_SERVICE",

@@ -43,10 +43,10 @@ impl Drop for NamingClientState {
     fn drop(&mut self) {
         self.clients
             .departures
-            .record(&self.ip, self.client.registered(), Vec::new());
+            .record(&self.ip, self.client.registered_services(), Vec::new());
         match &self.proxy {
-            Some((proxied, address)) => self.client.leave_via_proxy(proxied, *address),
-            None => self.client.leave(),
+            Some((proxied, address)) => self.client.on_proxy_disconnect(proxied, *address),
+            None => self.client.on_disconnect(),
         }
     }
 }
@@ -54,10 +54,15 @@ impl Drop for NamingClientState {
 impl NamingClientState {
     /// The caller's naming state. On its first registration or subscription, creates the state and starts the task that
     /// serves the client.
-    pub(in crate::grpc::handlers) fn of(call: &Call) -> Result<Arc<NamingClientState>, Failure> {
+    pub(in crate::grpc::handlers) fn get_or_create(call: &Call) -> Result<Arc<NamingClientState>, Failure> {
         let client = &call.client;
         let connected = client.extension(|| {
-            let naming = Arc::new(call.services().naming.subscribers.open(who(client)));
+            let naming = Arc::new(
+                call.services()
+                    .naming
+                    .subscribers
+                    .open_client(naming_client_info(client)),
+            );
             let (alive, gone) = oneshot::channel::<Infallible>();
             let (services, pusher) = (
                 Arc::clone(call.services()),
@@ -72,7 +77,9 @@ impl NamingClientState {
             });
             let (proxied, address) = (&call.services().naming.proxied, client.remote.ip().to_canonical());
             NamingClientState {
-                proxy: proxied.opened(address).then(|| (Arc::clone(proxied), address)),
+                proxy: proxied
+                    .on_connection_opened(address)
+                    .then(|| (Arc::clone(proxied), address)),
                 client: naming,
                 clients: Arc::clone(&call.services().clients),
                 ip: client.setup.client_ip.clone(),
@@ -83,7 +90,7 @@ impl NamingClientState {
     }
 }
 
-fn who(client: &Client) -> NamingClientInfo {
+fn naming_client_info(client: &Client) -> NamingClientInfo {
     NamingClientInfo {
         id: Arc::clone(&client.id),
         ip: client.setup.client_ip.clone(),
@@ -100,7 +107,7 @@ impl NamingPusher for NamingStreamPusher {
     fn send_notification(&self, service: SharedJson) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.0);
         async move {
-            let pushed = client.push_with(ACK_TIMEOUT, Notification::new, SERVICE_INFO, service);
+            let pushed = client.push_with_json_field(ACK_TIMEOUT, Notification::new, SERVICE_INFO, service);
             pushed.await.is_ok()
         }
     }

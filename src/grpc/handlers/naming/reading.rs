@@ -7,11 +7,11 @@ use proto::nacos::naming::{
 use proto::nacos::{self, Message, Response, Text};
 
 use super::client_state::NamingClientState;
-use super::{SERVICE_INFO, ready_for, service};
-use crate::grpc::dispatch::{Call, EncodedResponse, Failure, Row, bad_body};
+use super::{SERVICE_INFO, ensure_service_ready, parse_service_key};
+use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response};
 use crate::grpc::guard;
 use crate::service::naming::client::ResponseFormat;
-use crate::service::naming::filter;
+use crate::service::naming::parse_cluster_filter;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use engine::cluster::BoxFuture;
@@ -23,12 +23,12 @@ const STALE_TIMESTAMP: i64 = 1;
 
 /// Error responses contain a service without hosts: SDKs cannot parse these response types without a service, and treat
 /// an `ErrorResponse` as a broken connection.
-pub(super) const ROWS: &[Row] = &[
-    Row {
+pub(super) const ROWS: &[HandlerEntry] = &[
+    HandlerEntry {
         name: ServiceQueryRequest::TYPE,
         run: query,
     },
-    Row {
+    HandlerEntry {
         name: SubscribeServiceRequest::TYPE,
         run: subscribe,
     },
@@ -37,8 +37,8 @@ pub(super) const ROWS: &[Row] = &[
 fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         match call.payload.read::<ServiceQueryRequest<'_>>() {
-            Ok(request) => answer(&call, &request).await,
-            Err(error) => bad_body(&call, &error),
+            Ok(request) => build_service_response(&call, &request).await,
+            Err(error) => malformed_body_response(&call, &error),
         }
     })
 }
@@ -46,8 +46,8 @@ fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
 fn subscribe(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         match call.payload.read::<SubscribeServiceRequest<'_>>() {
-            Ok(request) => answer(&call, &request).await,
-            Err(error) => bad_body(&call, &error),
+            Ok(request) => build_service_response(&call, &request).await,
+            Err(error) => malformed_body_response(&call, &error),
         }
     })
 }
@@ -61,13 +61,13 @@ trait ServiceRequest {
     fn requested_service(&self) -> RequestedService<'_>;
 
     /// JSON of the service as the client may see it.
-    fn find(&self, call: &Call) -> impl Future<Output = Result<SharedJson, Failure>> + Send;
+    fn service_json(&self, call: &Call) -> impl Future<Output = Result<SharedJson, Failure>> + Send;
 }
 
 /// Builds the response with the service inserted.
-async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedResponse {
+async fn build_service_response<R: ServiceRequest>(call: &Call, request: &R) -> EncodedResponse {
     let id = request.id();
-    let failure = match request.find(call).await {
+    let failure = match request.service_json(call).await {
         Ok(json) => {
             let answer = <R::Response<'_>>::ok().with_request_id(id);
             return call.response_with_field(&answer, SERVICE_INFO, &json);
@@ -76,10 +76,12 @@ async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedResponse 
     };
     let is_temporary = failure.is_temporary();
     let frame = match failure.into_response::<R::Response<'_>>() {
-        Ok(answer) => nacos::frame_with(
+        Ok(answer) => nacos::frame_with_rendered_field(
             &answer.with_request_id(id),
             SERVICE_INFO,
-            &request.requested_service().without_hosts(form(call)),
+            &request
+                .requested_service()
+                .json_without_hosts(response_format(call)),
         ),
         Err(error) => nacos::frame(&error.with_request_id(id)),
     };
@@ -101,11 +103,11 @@ impl ServiceRequest for ServiceQueryRequest<'_> {
         }
     }
 
-    async fn find(&self, call: &Call) -> Result<SharedJson, Failure> {
-        guard::admit(call, self).await?;
-        let key = service(&self.namespace, &self.group_name, &self.service_name)?;
-        let filter = filter(&self.cluster, self.healthy_only)?;
-        ready_for(call, &key).await?;
+    async fn service_json(&self, call: &Call) -> Result<SharedJson, Failure> {
+        guard::authorize_request(call, self).await?;
+        let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name)?;
+        let filter = parse_cluster_filter(&self.cluster, self.healthy_only)?;
+        ensure_service_ready(call, &key).await?;
         list(call, &key, &filter).await
     }
 }
@@ -125,21 +127,23 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         }
     }
 
-    async fn find(&self, call: &Call) -> Result<SharedJson, Failure> {
+    async fn service_json(&self, call: &Call) -> Result<SharedJson, Failure> {
         call.check_admitted()?;
-        let admitted = guard::admit(call, self).await;
-        let key = service(&self.namespace, &self.group_name, &self.service_name);
-        let filter = filter(&self.clusters, false);
+        let admitted = guard::authorize_request(call, self).await;
+        let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name);
+        let filter = parse_cluster_filter(&self.clusters, false);
         if let (Err(refused), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
-            return withhold(call, self, key, filter)
-                .then(|| Bytes::from(self.requested_service().without_hosts(form(call))).into())
+            return withhold_subscription(call, self, key, filter)
+                .then(|| {
+                    Bytes::from(self.requested_service().json_without_hosts(response_format(call))).into()
+                })
                 .ok_or_else(|| refused.clone());
         }
         admitted?;
         let (key, filter) = (key?, filter?);
-        let ready = ready_for(call, &key).await;
+        let ready = ensure_service_ready(call, &key).await;
         if self.subscribe {
-            let connected = NamingClientState::of(call)?;
+            let connected = NamingClientState::get_or_create(call)?;
             if ready.is_err() {
                 // The service is pushed to the client as soon as it is known. SDKs continue immediately after the
                 // error, so they can register their own instances in the meantime.
@@ -163,13 +167,17 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
     }
 }
 
-fn form(call: &Call) -> ResponseFormat {
+fn response_format(call: &Call) -> ResponseFormat {
     ResponseFormat::for_grpc_client(&call.client.setup.version)
 }
 
 /// The current instance list of a service.
 async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
-    let json = call.services().naming.subscribers.list(key, filter, form(call))?;
+    let json = call
+        .services()
+        .naming
+        .subscribers
+        .service_json(key, filter, response_format(call))?;
     call.compress(&json).await;
     Ok(json)
 }
@@ -177,7 +185,12 @@ async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJs
 /// Handles a subscription to a service that the client may not read. The service is pushed as soon as the client has
 /// permission, because some SDKs do not retry. Returns true if the client is only unsubscribing, which needs no
 /// permission.
-fn withhold(call: &Call, request: &SubscribeServiceRequest<'_>, key: &ServiceKey, filter: &Filter) -> bool {
+fn withhold_subscription(
+    call: &Call,
+    request: &SubscribeServiceRequest<'_>,
+    key: &ServiceKey,
+    filter: &Filter,
+) -> bool {
     if !request.subscribe {
         let connected = call.client.find_extension::<NamingClientState>();
         return connected.is_some_and(|connected| {
@@ -187,11 +200,13 @@ fn withhold(call: &Call, request: &SubscribeServiceRequest<'_>, key: &ServiceKey
     }
     // A client without credentials cannot gain the permission later.
     if guard::has_credentials(call)
-        && let Ok(connected) = NamingClientState::of(call)
+        && let Ok(connected) = NamingClientState::get_or_create(call)
     {
-        let is_known = call.rights().is_authenticated();
-        connected.client.withhold(key, filter.clone(), is_known);
-        call.connections().mark_withheld(&call.client);
+        let is_known = call.client_permissions().is_authenticated();
+        connected
+            .client
+            .record_denied_subscription(key, filter.clone(), is_known);
+        call.connections().record_withheld_pushes(&call.client);
     }
     false
 }
@@ -205,7 +220,7 @@ struct RequestedService<'r> {
 
 impl RequestedService<'_> {
     /// JSON of the service without hosts.
-    fn without_hosts(&self, form: ResponseFormat) -> Vec<u8> {
+    fn json_without_hosts(&self, form: ResponseFormat) -> Vec<u8> {
         let info = ServiceInfo {
             name: self.name.into(),
             group_name: self.group.into(),

@@ -3,7 +3,7 @@
 
 /// Replaces an error written by hyper with one that has an explanation. Must only be called for bytes that hyper writes
 /// before it has parsed a head.
-pub(super) fn explained(written: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn add_error_explanation(written: &[u8]) -> Option<Vec<u8>> {
     let status = written.strip_prefix(b"HTTP/1.1 4")?;
     let head = std::str::from_utf8(written).ok()?;
     // All responses of this server have this header, and hyper's own errors have no body.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::{Change, EntryId, Member, NodeId, Refusal};
 
-use super::{Peers, Running};
+use super::{AttachedRaftCore, Peers};
 use engine::clock;
 use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
@@ -22,13 +22,13 @@ const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Peers {
-    pub(super) async fn transfer(&self, handle: &Handle, to: Option<NodeId>) -> CallReply {
+    pub(super) async fn transfer_leadership(&self, handle: &Handle, to: Option<NodeId>) -> CallReply {
         let status = handle.status();
         if status.leads() && to == Some(status.identity.id) {
-            return self.done(handle, None);
+            return self.membership_changed_reply(handle, None);
         }
         match handle.transfer(to, clock::now() + LEADER_TRANSFER_TIMEOUT).await {
-            Ok(()) => self.done(handle, None),
+            Ok(()) => self.membership_changed_reply(handle, None),
             Err(refusal) => rejection_reply(handle, refusal),
         }
     }
@@ -36,10 +36,10 @@ impl Peers {
     pub(super) async fn join(&self, handle: &Handle, from: &PeerIdentity, member: Member) -> CallReply {
         let status = handle.status();
         if !status.leads() {
-            return not_leader(&status);
+            return not_leader_reply(&status);
         }
-        if let Some(sentence) = self.unreachable_for(&status, from, &member) {
-            return CallReply::rejected(CallRejectionReason::NotAllowed, sentence);
+        if let Some(sentence) = self.loopback_address_rejection(&status, from, &member) {
+            return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
             // The member may have been added by a change that is not committed yet. A node that gets a success response
@@ -49,7 +49,7 @@ impl Peers {
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
             Some(_) => {
                 let id = member.id;
-                return CallReply::rejected(
+                return CallReply::rejection(
                     CallRejectionReason::Core(Refusal::OtherIncarnation(id)),
                     format!(
                         "node {id} is already a member, with a different data directory: if that node no longer \
@@ -60,12 +60,17 @@ impl Peers {
             }
             None => Change::Add(member),
         };
-        self.change(handle, change).await
+        self.change_membership(handle, change).await
     }
 
     /// Rejects a member on another machine if this node's own address is 127.0.0.1, because that member could not
     /// connect to it.
-    fn unreachable_for(&self, status: &NodeStatus, from: &PeerIdentity, member: &Member) -> Option<String> {
+    fn loopback_address_rejection(
+        &self,
+        status: &NodeStatus,
+        from: &PeerIdentity,
+        member: &Member,
+    ) -> Option<String> {
         let elsewhere = !from.remote.ip().to_canonical().is_loopback();
         let loopback = status
             .raft
@@ -89,7 +94,7 @@ impl Peers {
     }
 
     /// Proposes a membership change and responds once it is committed.
-    pub(super) async fn change(&self, handle: &Handle, change: Change) -> CallReply {
+    pub(super) async fn change_membership(&self, handle: &Handle, change: Change) -> CallReply {
         if let Change::Remove(id) = change
             && handle.status().leads()
         {
@@ -100,7 +105,7 @@ impl Peers {
             if status.leads()
                 && let Some(sentence) = quorum_loss_reason(&status, id)
             {
-                return CallReply::rejected(CallRejectionReason::NotAllowed, sentence);
+                return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
             }
         }
         let at = match handle.change(change.clone()).await {
@@ -114,21 +119,21 @@ impl Peers {
             // different entry at this index. Since this node may have lost and regained leadership, the membership must
             // contain the change as well.
             Ok(())
-                if is_leading_since(&handle.status(), at)
-                    && membership_reflects(&handle.status(), &change) =>
+                if is_leader_since_entry(&handle.status(), at)
+                    && membership_includes_change(&handle.status(), &change) =>
             {
-                return self.done(handle, Some(at));
+                return self.membership_changed_reply(handle, Some(at));
             }
             Ok(()) => "the leader has changed".to_owned(),
             Err(error) => error.to_string(),
         };
-        CallReply::rejected(
+        CallReply::rejection(
             CallRejectionReason::Unavailable,
             format!("the membership change was started, but its outcome is unknown ({obstacle}): try again"),
         )
     }
 
-    fn done(&self, handle: &Handle, at: Option<EntryId>) -> CallReply {
+    fn membership_changed_reply(&self, handle: &Handle, at: Option<EntryId>) -> CallReply {
         CallReply::Done(MembershipChange {
             at,
             cluster_id: self.local.get().cluster_id,
@@ -138,14 +143,14 @@ impl Peers {
 }
 
 /// Reasons why a node may not join.
-impl Running {
+impl AttachedRaftCore {
     /// A joining node gets all password hashes and the secret that signs tokens. So if these exist, a single node
     /// without a cluster token lets no other node join.
     pub(super) fn secrets_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
-        (!is_open && self.reader.access().is_initialized()).then(|| {
+        (!is_open && self.reader.access_directory().is_initialized()).then(|| {
             "this node has users, and a joining node would receive their secrets: set the same RNACOS_CLUSTER_TOKEN \
              on both nodes, then restart this node first and the joining node second"
                 .to_owned()
@@ -153,7 +158,7 @@ impl Running {
     }
 }
 
-pub(super) fn too_old(level: u32, from: &PeerIdentity) -> Option<String> {
+pub(super) fn feature_level_rejection(level: u32, from: &PeerIdentity) -> Option<String> {
     let known = from.identity.feature_level;
     (known < level).then(|| {
         format!(
@@ -164,11 +169,11 @@ pub(super) fn too_old(level: u32, from: &PeerIdentity) -> Option<String> {
     })
 }
 
-fn is_leading_since(status: &NodeStatus, at: EntryId) -> bool {
+fn is_leader_since_entry(status: &NodeStatus, at: EntryId) -> bool {
     status.leads() && status.raft.term >= at.term
 }
 
-fn membership_reflects(status: &NodeStatus, change: &Change) -> bool {
+fn membership_includes_change(status: &NodeStatus, change: &Change) -> bool {
     let configuration = &status.raft.configuration;
     match change {
         Change::Add(member) | Change::Readdress(member) => {
@@ -212,22 +217,22 @@ fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
 
 fn rejection_reply(handle: &Handle, refusal: Refusal) -> CallReply {
     match refusal {
-        Refusal::NotLeader(_) | Refusal::NoLeader => not_leader(&handle.status()),
+        Refusal::NotLeader(_) | Refusal::NoLeader => not_leader_reply(&handle.status()),
         Refusal::ChangeInProgress
         | Refusal::TermNotCommitted
         | Refusal::Transferring
         | Refusal::Overloaded => {
-            CallReply::rejected(CallRejectionReason::Unavailable, format!("{refusal}: try again"))
+            CallReply::rejection(CallRejectionReason::Unavailable, format!("{refusal}: try again"))
         }
-        _ => CallReply::rejected(
+        _ => CallReply::rejection(
             CallRejectionReason::Core(refusal),
-            format!("{refusal}{}", next_step(refusal)),
+            format!("{refusal}{}", rejection_advice(refusal)),
         ),
     }
 }
 
 /// Advice for the operator after a permanent rejection.
-fn next_step(refusal: Refusal) -> &'static str {
+fn rejection_advice(refusal: Refusal) -> &'static str {
     match refusal {
         Refusal::LastVoter => ": to shut down the cluster, stop the node",
         Refusal::CannotLead(_) => {
@@ -244,7 +249,7 @@ fn next_step(refusal: Refusal) -> &'static str {
     }
 }
 
-fn not_leader(status: &NodeStatus) -> CallReply {
+fn not_leader_reply(status: &NodeStatus) -> CallReply {
     let leader = status
         .leader()
         .and_then(|id| status.raft.configuration.members.get(&id))
@@ -256,7 +261,7 @@ fn not_leader(status: &NodeStatus) -> CallReply {
         ),
         None => "no leader is known: try again".to_owned(),
     };
-    CallReply::rejected(CallRejectionReason::NotLeader(leader), sentence)
+    CallReply::rejection(CallRejectionReason::NotLeader(leader), sentence)
 }
 
 /// Returns whether `host:port` is only reachable on this machine.

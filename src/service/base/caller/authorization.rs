@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use super::Identity;
-use domain::access::{ADMINISTRATOR, Action, Denied, Directory, Kind, Resource, TokenError};
+use domain::access::{ADMINISTRATOR_ROLE, AccessDenied, Action, Directory, Kind, Resource, TokenError};
 use domain::state::{Command, NamingCommand};
 use engine::error::{Error, Result};
 
@@ -28,7 +28,7 @@ pub enum LoginRequirement {
 
 impl LoginRequirement {
     /// Whether a login is required with this access data.
-    pub fn applies(self, directory: &Directory) -> bool {
+    pub fn is_required(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
             LoginRequirement::WithAdministrator => directory.is_initialized(),
@@ -54,17 +54,17 @@ impl Authorization {
     /// # Errors
     /// `Denied` if the login or the permission was revoked. `Unavailable` if the caller has lost a permission, and only
     /// a new request can determine whether the command needs it.
-    pub(in crate::service) fn confirm(
+    pub(in crate::service) fn recheck_write(
         &self,
         who: &Identity,
         command: &Command,
         now: &Directory,
     ) -> Result<()> {
         let checked = &*self.directory;
-        if now.revision() == checked.revision() || !self.requirement.applies(now) {
+        if now.revision() == checked.revision() || !self.requirement.is_required(now) {
             return Ok(());
         }
-        self.confirm_login(who, now)?;
+        self.recheck_login(who, now)?;
         let (before, after) = (
             Permissions {
                 who,
@@ -72,12 +72,14 @@ impl Authorization {
             },
             Permissions { who, directory: now },
         );
-        if after.is_administrator() || (self.requirement.applies(checked) && after.include(&before)) {
+        if after.is_administrator() || (self.requirement.is_required(checked) && after.is_superset(&before)) {
             return Ok(());
         }
-        match after.allow(command) {
+        match after.permits_command(command) {
             Some(true) if !before.is_administrator() => Ok(()),
-            Some(false) if before.allow(command) == Some(true) => Err(Denied::NotAllowed.into()),
+            Some(false) if before.permits_command(command) == Some(true) => {
+                Err(AccessDenied::NotAllowed.into())
+            }
             _ => Err(Error::Unavailable(
                 "your permissions changed during the request: the change was not written, try again"
                     .to_owned(),
@@ -85,11 +87,11 @@ impl Authorization {
         }
     }
 
-    fn confirm_login(&self, who: &Identity, now: &Directory) -> std::result::Result<(), Denied> {
+    fn recheck_login(&self, who: &Identity, now: &Directory) -> std::result::Result<(), AccessDenied> {
         match who {
             Identity::Server | Identity::Machine | Identity::Follower => Ok(()),
-            Identity::Nobody => Err(Denied::NoUser),
-            Identity::Program(program) if program.is_locked(now) => Err(Denied::Locked),
+            Identity::Nobody => Err(AccessDenied::NoUser),
+            Identity::Program(program) if program.is_locked(now) => Err(AccessDenied::Locked),
             Identity::Program(_) => Ok(()),
             Identity::Token(name) => match (
                 self.directory.token_by_user_name(name),
@@ -103,10 +105,10 @@ impl Authorization {
                     .directory
                     .user(name)
                     .zip(now.user(name))
-                    .ok_or(Denied::NoUser)?;
+                    .ok_or(AccessDenied::NoUser)?;
                 if after.created != before.created || (self.by_password && after.password != before.password)
                 {
-                    return Err(Denied::NoUser);
+                    return Err(AccessDenied::NoUser);
                 }
                 if after.locked || after.tokens_since != before.tokens_since {
                     return Err(TokenError::Expired.into());
@@ -129,20 +131,23 @@ impl Permissions<'_> {
     }
 
     fn is_administrator(&self) -> bool {
-        self.roles().any(|role| role == ADMINISTRATOR)
+        self.roles().any(|role| role == ADMINISTRATOR_ROLE)
     }
 
     /// Whether these permissions include every role and permission of `other`.
-    fn include(&self, other: &Permissions<'_>) -> bool {
+    fn is_superset(&self, other: &Permissions<'_>) -> bool {
         other.roles().all(|role| {
-            let is_kept = |rule| self.directory.permissions_of(role).any(|own| own == rule);
-            self.roles().any(|own| own == role) && other.directory.permissions_of(role).all(is_kept)
+            let is_kept = |rule| self.directory.role_permissions(role).any(|own| own == rule);
+            self.roles().any(|own| own == role) && other.directory.role_permissions(role).all(is_kept)
         })
     }
 
     /// Whether the resources of a command may be written. `None` if the command alone does not determine them.
-    fn allow(&self, command: &Command) -> Option<bool> {
-        let may_write = |resource| self.directory.permits(self.roles(), &resource, Action::Write);
+    fn permits_command(&self, command: &Command) -> Option<bool> {
+        let may_write = |resource| {
+            self.directory
+                .permits_action(self.roles(), &resource, Action::Write)
+        };
         Some(match command {
             Command::ConfigPut(publish) => may_write(Resource::config(&publish.key)),
             Command::ConfigRemove(removal) => may_write(Resource::config(&removal.key)),
@@ -156,7 +161,7 @@ impl Permissions<'_> {
                 | NamingCommand::OverridePut { service, .. },
             ) => may_write(Resource::service(service)),
             Command::Lock(edit) => may_write(Resource {
-                name: Some(&edit.lock()?.name),
+                name: Some(&edit.lock_key()?.name),
                 ..Resource::all(Kind::Lock, "")
             }),
             _ => return None,
@@ -166,52 +171,52 @@ impl Permissions<'_> {
 
 #[cfg(test)]
 mod tests {
-    use domain::access::{Actions, DirectoryChange, Edit, PasswordHash};
+    use domain::access::{Actions, DirectoryChange, DirectoryEdit, PasswordHash};
     use domain::config::{Authorship, Publish};
     use domain::model::{ConfigKey, NamespaceId};
 
     use super::*;
 
-    fn edited(directory: &Directory, edits: impl IntoIterator<Item = Edit>) -> Directory {
+    fn apply_edits(directory: &Directory, edits: impl IntoIterator<Item = DirectoryEdit>) -> Directory {
         let mut directory = directory.clone();
         for edit in edits {
             let index = directory.revision() + 1;
-            for change in directory.decide(&edit, index).expect("a valid edit") {
-                directory.take(change);
+            for change in directory.compute_changes(&edit, index).expect("a valid edit") {
+                directory.apply_change(change);
             }
-            directory.take(DirectoryChange::Revision(index));
+            directory.apply_change(DirectoryChange::Revision(index));
         }
         directory
     }
 
-    fn create(user: &str) -> Edit {
-        Edit::CreateUser {
+    fn create_user_edit(user: &str) -> DirectoryEdit {
+        DirectoryEdit::CreateUser {
             user: user.into(),
-            password: PasswordHash::stored("old"),
+            password: PasswordHash::from_stored_hash("old"),
         }
     }
 
-    fn bind() -> Edit {
-        Edit::Bind {
+    fn bind_role_edit() -> DirectoryEdit {
+        DirectoryEdit::Bind {
             role: "dev".into(),
             user: "bob".into(),
         }
     }
 
-    fn permission(resource: &str, is_granted: bool) -> Edit {
+    fn permission_edit(resource: &str, is_granted: bool) -> DirectoryEdit {
         let (role, resource, actions) = (
             "dev".into(),
             resource.into(),
             Actions::parse("rw").expect("actions"),
         );
         match is_granted {
-            true => Edit::Grant {
+            true => DirectoryEdit::Grant {
                 role,
                 resource,
                 actions,
                 is_mapped: false,
             },
-            false => Edit::Revoke {
+            false => DirectoryEdit::Revoke {
                 role,
                 resource,
                 actions,
@@ -219,15 +224,15 @@ mod tests {
         }
     }
 
-    fn set_password(keep_tokens: bool) -> Edit {
-        Edit::SetPassword {
+    fn set_password(keep_tokens: bool) -> DirectoryEdit {
+        DirectoryEdit::SetPassword {
             user: "bob".into(),
-            password: PasswordHash::stored("new"),
+            password: PasswordHash::from_stored_hash("new"),
             keep_tokens,
         }
     }
 
-    fn publish() -> Command {
+    fn publish_command() -> Command {
         let key = ConfigKey::new(&NamespaceId::new("dev"), "G", "app.yaml");
         Command::ConfigPut(Box::new(Publish::new(
             key,
@@ -237,66 +242,73 @@ mod tests {
     }
 
     /// The result for bob, who may write in `dev` and `prod`, if these edits are ordered before his command.
-    fn confirm(edits: Vec<Edit>, command: &Command, by_password: bool) -> Result<()> {
+    fn recheck_write(edits: Vec<DirectoryEdit>, command: &Command, by_password: bool) -> Result<()> {
         let setup = [
-            create("bob"),
-            bind(),
-            permission("dev:*:*", true),
-            permission("prod:*:*", true),
+            create_user_edit("bob"),
+            bind_role_edit(),
+            permission_edit("dev:*:*", true),
+            permission_edit("prod:*:*", true),
         ];
         let authorization = Authorization {
-            directory: Arc::new(edited(&Directory::default(), setup)),
+            directory: Arc::new(apply_edits(&Directory::default(), setup)),
             requirement: LoginRequirement::Always,
             by_password,
         };
-        let now = edited(&authorization.directory, edits);
-        authorization.confirm(&Identity::User("bob".into()), command, &now)
+        let now = apply_edits(&authorization.directory, edits);
+        authorization.recheck_write(&Identity::User("bob".into()), command, &now)
     }
 
     #[test]
     fn unrelated_changes_do_not_affect_write() {
         for edit in [
-            create("ann"),
-            permission("test:*:*", true),
-            permission("prod:*:*", false),
+            create_user_edit("ann"),
+            permission_edit("test:*:*", true),
+            permission_edit("prod:*:*", false),
             set_password(true),
         ] {
-            assert_eq!(confirm(vec![edit.clone()], &publish(), false), Ok(()), "{edit:?}");
+            assert_eq!(
+                recheck_write(vec![edit.clone()], &publish_command(), false),
+                Ok(()),
+                "{edit:?}"
+            );
         }
     }
 
     #[test]
     fn every_kind_of_revocation_denies_write() {
-        let delete = || Edit::DeleteUser("bob".into());
+        let delete = || DirectoryEdit::DeleteUser("bob".into());
         for edits in [
             vec![delete()],
-            vec![delete(), create("bob"), bind()],
-            vec![Edit::LockUser {
+            vec![delete(), create_user_edit("bob"), bind_role_edit()],
+            vec![DirectoryEdit::LockUser {
                 user: "bob".into(),
                 locked: true,
             }],
             vec![set_password(false)],
-            vec![Edit::Unbind {
+            vec![DirectoryEdit::Unbind {
                 role: "dev".into(),
                 user: "bob".into(),
             }],
-            vec![Edit::DeleteRole("dev".into())],
-            vec![permission("dev:*:*", false)],
+            vec![DirectoryEdit::DeleteRole("dev".into())],
+            vec![permission_edit("dev:*:*", false)],
         ] {
-            let result = confirm(edits.clone(), &publish(), false);
+            let result = recheck_write(edits.clone(), &publish_command(), false);
             assert!(matches!(result, Err(Error::Denied(_))), "{edits:?}: {result:?}");
         }
         assert_eq!(
-            confirm(vec![set_password(true)], &publish(), true),
-            Err(Denied::NoUser.into())
+            recheck_write(vec![set_password(true)], &publish_command(), true),
+            Err(AccessDenied::NoUser.into())
         );
     }
 
     #[test]
     fn other_commands_must_be_retried_after_any_lost_permission() {
         let command = Command::NamespaceDelete(NamespaceId::new("dev"));
-        assert_eq!(confirm(vec![create("ann")], &command, false), Ok(()));
-        let result = confirm(vec![permission("prod:*:*", false)], &command, false);
+        assert_eq!(
+            recheck_write(vec![create_user_edit("ann")], &command, false),
+            Ok(())
+        );
+        let result = recheck_write(vec![permission_edit("prod:*:*", false)], &command, false);
         assert!(matches!(result, Err(Error::Unavailable(_))), "{result:?}");
     }
 
@@ -308,13 +320,16 @@ mod tests {
             by_password: false,
         };
         let confirm = |edit| {
-            authorization.confirm(
+            authorization.recheck_write(
                 &Identity::Nobody,
-                &publish(),
-                &edited(&Directory::default(), [edit]),
+                &publish_command(),
+                &apply_edits(&Directory::default(), [edit]),
             )
         };
-        assert_eq!(confirm(create("ann")), Ok(()));
-        assert_eq!(confirm(Edit::RequireLogins(true)), Err(Denied::NoUser.into()));
+        assert_eq!(confirm(create_user_edit("ann")), Ok(()));
+        assert_eq!(
+            confirm(DirectoryEdit::RequireLogins(true)),
+            Err(AccessDenied::NoUser.into())
+        );
     }
 }

@@ -64,11 +64,11 @@ impl Detector {
         if std::mem::replace(&mut self.applied, seen.applied) != seen.applied {
             self.stuck = Streak::default();
         }
-        let is_stuck = self.stuck.lasts(now, ahead.is_some());
-        let is_leaderless = self.leaderless.lasts(now, !seen.has_leader);
+        let is_stuck = self.stuck.record_and_check_duration(now, ahead.is_some());
+        let is_leaderless = self.leaderless.record_and_check_duration(now, !seen.has_leader);
         let is_abandoned = self
             .abandoned
-            .lasts(now, !seen.has_leader && seen.best_peer.is_none());
+            .record_and_check_duration(now, !seen.has_leader && seen.best_peer.is_none());
         if is_stuck {
             self.target = ahead.unwrap_or_default();
         } else if ahead.is_none() && seen.best_peer.is_some() {
@@ -92,7 +92,7 @@ struct Streak(Option<(Instant, u32)>);
 
 impl Streak {
     /// Records an observation. Returns whether the condition has lasted long enough.
-    fn lasts(&mut self, now: Instant, holds: bool) -> bool {
+    fn record_and_check_duration(&mut self, now: Instant, holds: bool) -> bool {
         let (since, count) = self.0.unwrap_or((now, 0));
         self.0 = holds.then_some((since, count.saturating_add(1)));
         self.0
@@ -118,7 +118,13 @@ mod tests {
         }
 
         /// The result after the same observation in each of these seconds.
-        fn after(&mut self, seconds: u32, applied: u64, has_leader: bool, peer: Option<u64>) -> Staleness {
+        fn observe_for_seconds(
+            &mut self,
+            seconds: u32,
+            applied: u64,
+            has_leader: bool,
+            peer: Option<u64>,
+        ) -> Staleness {
             let best_peer = peer.map(|index| (NodeId(2), Index(index)));
             let seen = Observation {
                 applied: Index(applied),
@@ -136,55 +142,73 @@ mod tests {
     #[test]
     fn node_without_progress_lags_until_caught_up() {
         let mut node = Node::new();
-        assert_eq!(node.after(4, 10, true, Some(20)), Staleness::None);
-        assert_eq!(node.after(1, 10, true, Some(20)), Staleness::Lagging);
+        assert_eq!(node.observe_for_seconds(4, 10, true, Some(20)), Staleness::None);
         assert_eq!(
-            node.after(1, 15, true, Some(30)),
+            node.observe_for_seconds(1, 10, true, Some(20)),
+            Staleness::Lagging
+        );
+        assert_eq!(
+            node.observe_for_seconds(1, 15, true, Some(30)),
             Staleness::Lagging,
             "still missing entries"
         );
-        assert_eq!(node.after(1, 25, true, Some(40)), Staleness::None);
+        assert_eq!(node.observe_for_seconds(1, 25, true, Some(40)), Staleness::None);
     }
 
     #[test]
     fn slow_node_is_current() {
         let mut node = Node::new();
         for step in 1..50 {
-            assert_eq!(node.after(3, step, true, Some(step * 1_000)), Staleness::None);
+            assert_eq!(
+                node.observe_for_seconds(3, step, true, Some(step * 1_000)),
+                Staleness::None
+            );
         }
     }
 
     #[test]
     fn first_write_after_idle_hour_is_not_lag() {
         let mut node = Node::new();
-        node.after(3_600, 10, true, Some(10));
-        assert_eq!(node.after(1, 10, true, Some(11)), Staleness::None);
+        node.observe_for_seconds(3_600, 10, true, Some(10));
+        assert_eq!(node.observe_for_seconds(1, 10, true, Some(11)), Staleness::None);
     }
 
     #[test]
     fn process_pause_is_not_lag() {
         let mut node = Node::new();
-        node.after(1, 10, true, Some(11));
+        node.observe_for_seconds(1, 10, true, Some(11));
         node.now += Duration::from_secs(60);
-        assert_eq!(node.after(1, 10, true, Some(500)), Staleness::None);
+        assert_eq!(node.observe_for_seconds(1, 10, true, Some(500)), Staleness::None);
     }
 
     #[test]
     fn leaderless_node_is_isolated_unless_peer_is_ahead() {
         let mut node = Node::new();
-        assert_eq!(node.after(4, 10, false, None), Staleness::None);
-        assert_eq!(node.after(1, 10, false, None), Staleness::Isolated);
-        assert_eq!(node.after(5, 10, false, Some(10)), Staleness::Isolated);
-        assert_eq!(node.after(5, 10, false, Some(11)), Staleness::Lagging);
-        assert_eq!(node.after(1, 11, true, Some(11)), Staleness::None);
+        assert_eq!(node.observe_for_seconds(4, 10, false, None), Staleness::None);
+        assert_eq!(node.observe_for_seconds(1, 10, false, None), Staleness::Isolated);
+        assert_eq!(
+            node.observe_for_seconds(5, 10, false, Some(10)),
+            Staleness::Isolated
+        );
+        assert_eq!(
+            node.observe_for_seconds(5, 10, false, Some(11)),
+            Staleness::Lagging
+        );
+        assert_eq!(node.observe_for_seconds(1, 11, true, Some(11)), Staleness::None);
     }
 
     #[test]
     fn lagging_node_serves_again_when_no_better_node_is_left() {
         let mut node = Node::new();
-        node.after(5, 10, true, Some(20));
-        assert_eq!(node.after(2, 10, false, None), Staleness::Lagging);
-        assert_eq!(node.after(3, 10, false, None), Staleness::IsolatedBehind);
-        assert_eq!(node.after(1, 10, true, Some(20)), Staleness::Lagging);
+        node.observe_for_seconds(5, 10, true, Some(20));
+        assert_eq!(node.observe_for_seconds(2, 10, false, None), Staleness::Lagging);
+        assert_eq!(
+            node.observe_for_seconds(3, 10, false, None),
+            Staleness::IsolatedBehind
+        );
+        assert_eq!(
+            node.observe_for_seconds(1, 10, true, Some(20)),
+            Staleness::Lagging
+        );
     }
 }

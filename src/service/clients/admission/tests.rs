@@ -12,7 +12,7 @@ use super::*;
 
 const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
 
-fn limited(requests: u32, writes: u32) -> Admission {
+fn admission_with_limits(requests: u32, writes: u32) -> Admission {
     let admission = Admission::new(Arc::new(ClientRequestStats::new(clock::now())), Arc::default());
     let limit = Limit {
         address: ADDRESS.to_string(),
@@ -50,9 +50,9 @@ async fn order_is_preserved_and_waits_are_bounded() {
     let (mut delayed, mut refused) = (0, 0);
     for seed in 0..30 {
         let mut dice = StdRng::seed_from_u64(seed);
-        let admission = limited(dice.random_range(1..20), dice.random_range(0..5));
-        let (seat, started) = (admission.connection_slot(ADDRESS), RefCell::new(Vec::new()));
-        let (admission, seat, started, writing) = (&admission, &seat, &started, &AtomicBool::new(false));
+        let admission = admission_with_limits(dice.random_range(1..20), dice.random_range(0..5));
+        let (slot, started) = (admission.connection_slot(ADDRESS), RefCell::new(Vec::new()));
+        let (admission, slot, started, writing) = (&admission, &slot, &started, &AtomicBool::new(false));
         let mut at_ms = 0;
         let requests = (0..300).map(|number| {
             at_ms += dice.random_range(1..20);
@@ -64,8 +64,11 @@ async fn order_is_preserved_and_waits_are_bounded() {
                     admission.set_limits(Vec::new());
                 }
                 let arrived = clock::now();
-                let turn = admission.admit(seat, &arrival).await;
-                assert!(clock::now() <= arrived + WAIT_MAX + LATE_MAX, "seed {seed}");
+                let turn = admission.admit(slot, &arrival).await;
+                assert!(
+                    clock::now() <= arrived + WAIT_MAX + ADMISSION_LATENESS_MAX,
+                    "seed {seed}"
+                );
                 let Ok(turn) = turn else {
                     assert!(arrival.lifeline.is_none(), "seed {seed}");
                     return None;
@@ -91,21 +94,21 @@ async fn order_is_preserved_and_waits_are_bounded() {
                 .is_sorted()
         };
         assert!(is_sorted(0..4) && is_sorted(1..10), "seed {seed}");
-        assert!(!seat.is_busy() && admission.waiting_bytes.load(Relaxed) == 0);
+        assert!(!slot.is_busy() && admission.waiting_bytes.load(Relaxed) == 0);
     }
     assert!(delayed > 500 && refused > 500, "{delayed} and {refused}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn connection_queue_is_bounded_and_probes_bypass_it() {
-    let admission = limited(0, 0);
-    let (seat, began) = (admission.connection_slot(ADDRESS), clock::now());
-    let enter = async |lifeline| {
+    let admission = admission_with_limits(0, 0);
+    let (slot, started) = (admission.connection_slot(ADDRESS), clock::now());
+    let enter = async |exempt| {
         let has_started = admission
-            .admit(&seat, &pending_request(false, lifeline))
+            .admit(&slot, &pending_request(false, exempt))
             .await
             .is_ok();
-        (has_started, clock::now() - began)
+        (has_started, clock::now() - started)
     };
     let lifelines = [None; QUEUED_PER_CONNECTION_MAX + 1]
         .into_iter()
@@ -119,7 +122,7 @@ async fn connection_queue_is_bounded_and_probes_bypass_it() {
         ends[QUEUED_PER_CONNECTION_MAX..],
         [(false, Duration::ZERO), (true, Duration::ZERO)]
     );
-    let probes = (0..50).filter(|_| admission.try_exempt(&seat, ExemptRequest::Probe));
+    let probes = (0..50).filter(|_| admission.try_exempt(&slot, ExemptRequest::Probe));
     assert_eq!(probes.count(), 10);
 }
 
@@ -127,12 +130,12 @@ async fn connection_queue_is_bounded_and_probes_bypass_it() {
 /// newer write to another node.
 #[tokio::test(start_paused = true)]
 async fn write_queued_during_process_pause_is_rejected() {
-    let admission = limited(1, 1);
-    let (seat, write) = (admission.connection_slot(ADDRESS), pending_request(true, None));
+    let admission = admission_with_limits(1, 1);
+    let (slot, write) = (admission.connection_slot(ADDRESS), pending_request(true, None));
     for _ in 0..10 {
-        assert!(admission.admit(&seat, &write).await.is_ok());
+        assert!(admission.admit(&slot, &write).await.is_ok());
     }
     let stands_still = tokio::time::advance(Duration::from_secs(30));
-    let (turn, ()) = tokio::join!(biased; admission.admit(&seat, &write), stands_still);
+    let (turn, ()) = tokio::join!(biased; admission.admit(&slot, &write), stands_still);
     assert!(turn.is_err());
 }

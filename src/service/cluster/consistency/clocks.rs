@@ -12,7 +12,7 @@ use raft::NodeId;
 const SKEW_THRESHOLD_MS: i64 = 1_000;
 
 /// Number of rounds that must detect the skew. A node that was briefly paused responds with an old time.
-const ROUNDS: u32 = 5;
+const CONFIRMATION_ROUNDS: u32 = 5;
 
 /// Time of another node compared with that of this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub(super) struct Offset {
 impl Offset {
     /// `theirs` was read between `asked` and `answered`, all as Unix time in milliseconds. `None` if the peer reported
     /// no time.
-    pub(super) fn of(theirs: i64, asked: i64, answered: i64) -> Option<Offset> {
+    pub(super) fn measure(theirs: i64, asked: i64, answered: i64) -> Option<Offset> {
         let error_ms = answered
             .checked_sub(asked)
             .filter(|took| *took >= 0)?
@@ -43,11 +43,11 @@ impl Offset {
 
 /// Members whose clocks differ from that of this node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Clocks(BTreeMap<NodeId, (u32, Offset)>);
+pub(super) struct ClockSkewTracker(BTreeMap<NodeId, (u32, Offset)>);
 
-impl Clocks {
+impl ClockSkewTracker {
     /// Records the offsets of one round. Members that did not respond are removed.
-    pub(super) fn round(&mut self, offsets: impl IntoIterator<Item = (NodeId, Offset)>) {
+    pub(super) fn record_round(&mut self, offsets: impl IntoIterator<Item = (NodeId, Offset)>) {
         let wrong = offsets.into_iter().filter(|(_, offset)| offset.is_skewed());
         let wrong = wrong.map(|(node, offset)| {
             let rounds = self.0.get(&node).map_or(0, |(rounds, _)| *rounds);
@@ -58,7 +58,10 @@ impl Clocks {
 
     /// One warning for each member with clock skew.
     pub(super) fn warnings(&self, here: NodeId) -> Vec<String> {
-        let lasting = self.0.iter().filter(|(_, (rounds, _))| *rounds >= ROUNDS);
+        let lasting = self
+            .0
+            .iter()
+            .filter(|(_, (rounds, _))| *rounds >= CONFIRMATION_ROUNDS);
         lasting
             .map(|(node, (_, offset))| {
                 let direction = if offset.ms > 0 { "ahead of" } else { "behind" };
@@ -78,10 +81,11 @@ mod tests {
 
     #[test]
     fn persistent_skew_is_reported_but_slow_response_is_not() {
-        let mut clocks = Clocks::default();
-        let offset = |theirs| Offset::of(theirs, 100_000, 100_010).expect("an offset");
-        let round = |clocks: &mut Clocks, theirs: i64| clocks.round([(NodeId(2), offset(theirs))]);
-        for _ in 1..ROUNDS {
+        let mut clocks = ClockSkewTracker::default();
+        let offset = |theirs| Offset::measure(theirs, 100_000, 100_010).expect("an offset");
+        let round =
+            |clocks: &mut ClockSkewTracker, theirs: i64| clocks.record_round([(NodeId(2), offset(theirs))]);
+        for _ in 1..CONFIRMATION_ROUNDS {
             round(&mut clocks, 65_000);
             assert!(clocks.warnings(NodeId(1)).is_empty());
         }
@@ -96,20 +100,20 @@ mod tests {
         round(&mut clocks, 100_900);
         assert!(clocks.warnings(NodeId(1)).is_empty());
         // The response took 3 s, so the time may have been read at any point in that interval.
-        let slow = Offset::of(102_400, 100_000, 103_000).expect("an offset");
+        let slow = Offset::measure(102_400, 100_000, 103_000).expect("an offset");
         assert!(!slow.is_skewed(), "{slow:?}");
     }
 
     #[test]
     fn missing_and_impossible_times_are_ignored() {
-        assert_eq!(Offset::of(0, 100_000, 100_001), None, "an older version");
+        assert_eq!(Offset::measure(0, 100_000, 100_001), None, "an older version");
         assert_eq!(
-            Offset::of(100_000, 100_001, 100_000),
+            Offset::measure(100_000, 100_001, 100_000),
             None,
             "the clock here was set back"
         );
-        assert_eq!(Offset::of(i64::MIN, 100_000, 100_001), None);
-        let far = Offset::of(i64::MAX, 0, 0).expect("an offset");
+        assert_eq!(Offset::measure(i64::MIN, 100_000, 100_001), None);
+        let far = Offset::measure(i64::MAX, 0, 0).expect("an offset");
         assert!(far.is_skewed());
     }
 }

@@ -26,11 +26,11 @@ pub(super) struct MemberDigests {
 
 /// Results for each pair of members.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), Pair>);
+pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), MemberPair>);
 
 /// A pair of members, the one with the lower ID first.
 #[derive(Clone, Debug)]
-struct Pair {
+struct MemberPair {
     incarnations: [Incarnation; 2],
     boots: [Boot; 2],
     /// The last log entry after which both members had the same state; 0 if there is none.
@@ -50,25 +50,29 @@ struct Difference {
 }
 
 /// Number of rounds that must find a difference before it is reported.
-const ROUNDS: u32 = 2;
+const CONFIRMATION_ROUNDS: u32 = 2;
 
 impl Comparison {
     /// Evaluates the responses of one round. Returns true if any two members could be compared.
-    pub(super) fn round(
+    pub(super) fn evaluate_round(
         &mut self,
         members: &Configuration,
         digests: &BTreeMap<NodeId, MemberDigests>,
     ) -> bool {
         self.0.retain(|(first, second), pair| {
             let [one, other] = pair.incarnations;
-            members.incarnation_of(*first) == Some(one) && members.incarnation_of(*second) == Some(other)
+            members.member_incarnation(*first) == Some(one)
+                && members.member_incarnation(*second) == Some(other)
         });
         let mut compared = false;
         for (first, one) in digests {
             for (second, other) in digests.range(first..).skip(1) {
-                let incarnations = (members.incarnation_of(*first), members.incarnation_of(*second));
+                let incarnations = (
+                    members.member_incarnation(*first),
+                    members.member_incarnation(*second),
+                );
                 if let (Some(of_first), Some(of_second)) = incarnations {
-                    let pair = self.0.entry((*first, *second)).or_insert_with(|| Pair {
+                    let pair = self.0.entry((*first, *second)).or_insert_with(|| MemberPair {
                         incarnations: [of_first, of_second],
                         boots: [one.boot, other.boot],
                         equal: Index(0),
@@ -92,19 +96,22 @@ impl Comparison {
             .collect();
         let mut found: Vec<Divergence> = alone
             .iter()
-            .map(|node| self.divergence_of(*node, &self.differing_from(*node), true))
+            .map(|node| self.build_divergence(*node, &self.differing_members(*node), true))
             .collect();
         for ((first, second), pair) in &self.0 {
-            if pair.confirmed().is_some() && !alone.contains(first) && !alone.contains(second) {
-                found.push(self.divergence_of(*first, &[*second], false));
+            if pair.confirmed_difference().is_some() && !alone.contains(first) && !alone.contains(second) {
+                found.push(self.build_divergence(*first, &[*second], false));
             }
         }
         found
     }
 
     /// Members that differ from this one.
-    pub(super) fn differing_from(&self, node: NodeId) -> Vec<NodeId> {
-        let pairs = self.0.iter().filter(|(_, pair)| pair.confirmed().is_some());
+    pub(super) fn differing_members(&self, node: NodeId) -> Vec<NodeId> {
+        let pairs = self
+            .0
+            .iter()
+            .filter(|(_, pair)| pair.confirmed_difference().is_some());
         pairs
             .filter_map(|((first, second), _)| match node {
                 _ if node == *first => Some(*second),
@@ -116,28 +123,29 @@ impl Comparison {
 
     /// True if the voters of a quorum agree with each other and `node` differs from all of them.
     fn differs_from_majority(&self, node: NodeId, members: &Configuration) -> bool {
-        let differing = self.differing_from(node);
+        let differing = self.differing_members(node);
         differing.iter().any(|one| {
-            members
-                .has_quorum(|other| differing.contains(&other) && (other == *one || self.agree(*one, other)))
+            members.has_quorum(|other| {
+                differing.contains(&other) && (other == *one || self.members_agree(*one, other))
+            })
         })
     }
 
-    fn agree(&self, one: NodeId, other: NodeId) -> bool {
+    fn members_agree(&self, one: NodeId, other: NodeId) -> bool {
         self.pair(one, other)
             .is_some_and(|pair| pair.equal > Index(0) && pair.difference.is_none())
     }
 
-    fn pair(&self, one: NodeId, other: NodeId) -> Option<&Pair> {
+    fn pair(&self, one: NodeId, other: NodeId) -> Option<&MemberPair> {
         self.0.get(&(one.min(other), one.max(other)))
     }
 
-    fn divergence_of(&self, node: NodeId, from: &[NodeId], from_majority: bool) -> Divergence {
+    fn build_divergence(&self, node: NodeId, from: &[NodeId], from_majority: bool) -> Divergence {
         let pairs = from.iter().filter_map(|other| self.pair(node, *other));
-        let pairs: Vec<&Pair> = pairs.collect();
+        let pairs: Vec<&MemberPair> = pairs.collect();
         let since = pairs
             .iter()
-            .filter_map(|pair| pair.confirmed())
+            .filter_map(|pair| pair.confirmed_difference())
             .map(|found| found.since);
         Divergence {
             node,
@@ -149,10 +157,12 @@ impl Comparison {
     }
 }
 
-impl Pair {
+impl MemberPair {
     /// The difference, once enough rounds have found it.
-    fn confirmed(&self) -> Option<&Difference> {
-        self.difference.as_ref().filter(|found| found.rounds >= ROUNDS)
+    fn confirmed_difference(&self) -> Option<&Difference> {
+        self.difference
+            .as_ref()
+            .filter(|found| found.rounds >= CONFIRMATION_ROUNDS)
     }
 
     /// Compares two members. False if they have no log entry in common.

@@ -26,7 +26,7 @@ pub(in crate::service) struct ScriptedNode {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
     pub(in crate::service) capacity: Arc<Capacity>,
-    pub(in crate::service) freshness: crate::service::base::freshness::Freshness,
+    pub(in crate::service) freshness: crate::service::base::freshness::ReadIndexBatcher,
     /// True while there is a responsive leader.
     pub(in crate::service) leader: watch::Sender<bool>,
     /// Changes that the node applies before a round ends, because it lags behind.
@@ -68,27 +68,38 @@ impl ScriptedNode {
     }
 
     /// The current content on this node.
-    pub(in crate::service) fn md5_of(&self, name: &str) -> Option<Md5> {
+    pub(in crate::service) fn current_md5(&self, name: &str) -> Option<Md5> {
         self.state.lock().unwrap().get(&key(name)).copied()
     }
 
     /// Polls for thirty seconds while a pusher is running, as in the server.
     async fn poll(self: &Arc<Self>, listened: &[(&str, &str)]) -> Result<Vec<String>> {
-        self.poll_until(listened, &Shutdown::new()).await
+        self.poll_until_shutdown(listened, &Shutdown::new()).await
     }
 
-    async fn poll_until(self: &Arc<Self>, listened: &[(&str, &str)], stop: &Shutdown) -> Result<Vec<String>> {
-        self.poll_by(listened, stop, &|_| true).await
-    }
-
-    async fn poll_by(
+    async fn poll_until_shutdown(
         self: &Arc<Self>,
         listened: &[(&str, &str)],
         stop: &Shutdown,
-        may_read: MayRead<'_>,
+    ) -> Result<Vec<String>> {
+        self.poll_with_permissions(listened, stop, &|_| true).await
+    }
+
+    async fn poll_with_permissions(
+        self: &Arc<Self>,
+        listened: &[(&str, &str)],
+        stop: &Shutdown,
+        may_read: ReadPermissionCheck<'_>,
     ) -> Result<Vec<String>> {
         let deadline = clock::now() + Duration::from_secs(30);
-        let poll = wait(&**self, &self.push, stop, listen(listened), deadline, may_read);
+        let poll = wait_for_changes(
+            &**self,
+            &self.push,
+            stop,
+            listen_request(listened),
+            deadline,
+            may_read,
+        );
         let changed = tokio::select! {
             changed = poll => changed?,
             () = Arc::clone(&self.push).run() => unreachable!("the pusher does not end"),
@@ -109,11 +120,11 @@ impl ConfigStateSource for ScriptedNode {
         seen
     }
 
-    fn moment(&self) -> Moment {
+    fn moment(&self) -> ReadPoint {
         self.freshness.now()
     }
 
-    async fn caught_up(&self, since: Moment, deadline: Instant) -> std::result::Result<(), ReadError> {
+    async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
         let round = |ends| async move {
             let mut leader = self.leader.subscribe();
             let answers = tokio::time::timeout_at(ends, leader.wait_for(|leader| *leader));
@@ -128,12 +139,12 @@ impl ConfigStateSource for ScriptedNode {
             }
             Ok(())
         };
-        self.freshness.since(since, deadline, round).await
+        self.freshness.wait_for_read_index(since, deadline, round).await
     }
 }
 
 /// Builds a listen request from pairs of config name and content; empty content means that the client has no version.
-fn listen(listened: &[(&str, &str)]) -> ListenRequest {
+fn listen_request(listened: &[(&str, &str)]) -> ListenRequest {
     let entries = listened.iter().map(|(name, content)| ListenedConfig {
         key: key(name),
         seen: if content.is_empty() {
@@ -149,7 +160,7 @@ fn listen(listened: &[(&str, &str)]) -> ListenRequest {
     }
 }
 
-fn names(names: &[&str]) -> Result<Vec<String>> {
+fn ok_names(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
@@ -158,16 +169,16 @@ async fn changes_are_reported_immediately_in_request_order() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let started = clock::now();
     let changed = node.poll(&[("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")]);
-    assert_eq!(changed.await, names(&["c", "gone", "b"]));
+    assert_eq!(changed.await, ok_names(&["c", "gone", "b"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
-    assert_eq!(node.push.load(), (0, 0, 0), "nobody is left behind");
+    assert_eq!(node.push.watch_counts(), (0, 0, 0), "nobody is left behind");
 }
 
 #[tokio::test(start_paused = true)]
 async fn poll_without_change_returns_empty_at_deadline() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let started = clock::now();
-    assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, names(&[]));
+    assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_names(&[]));
     assert_eq!(started.elapsed(), Duration::from_secs(30));
     assert_eq!(*node.rounds.lock().unwrap(), 0, "nobody is asked for nothing");
 }
@@ -181,7 +192,7 @@ async fn only_changed_config_is_reported() {
         node.publish("other", "1");
         node.publish("b", "2");
     });
-    assert_eq!(changed, names(&["b"]));
+    assert_eq!(changed, ok_names(&["b"]));
 }
 
 /// If the configs were compared before the client is registered, this race would lose the update: the change comes
@@ -191,7 +202,7 @@ async fn change_right_after_comparison_is_not_lost() {
     let node = ScriptedNode::new(&[("a", "1")]);
     *node.after_next_look.lock().unwrap() = Some(("a", "2"));
     let started = clock::now();
-    assert_eq!(node.poll(&[("a", "1")]).await, names(&["a"]));
+    assert_eq!(node.poll(&[("a", "1")]).await, ok_names(&["a"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
@@ -205,7 +216,7 @@ async fn lagging_node_does_not_report_older_version() {
         tokio::time::sleep(Duration::from_secs(5)).await;
         node.publish("a", "4");
     });
-    assert_eq!(changed, names(&["a"]), "only the fourth is news");
+    assert_eq!(changed, ok_names(&["a"]), "only the fourth is news");
     assert_eq!(
         *node.rounds.lock().unwrap(),
         1,
@@ -225,7 +236,7 @@ async fn change_on_lagging_node_also_requires_read_index() {
     });
     assert_eq!(
         changed,
-        names(&[]),
+        ok_names(&[]),
         "the second version is not news for one who has the third"
     );
     assert_eq!(*node.rounds.lock().unwrap(), 1);
@@ -240,7 +251,7 @@ async fn changes_are_not_reported_without_leader() {
         tokio::time::sleep(Duration::from_secs(7)).await;
         node.leader.send_replace(true);
     });
-    assert_eq!(changed, names(&["a"]));
+    assert_eq!(changed, ok_names(&["a"]));
     assert_eq!(started.elapsed(), Duration::from_secs(7));
 
     node.leader.send_replace(false);
@@ -250,7 +261,7 @@ async fn changes_are_not_reported_without_leader() {
     assert_eq!(started.elapsed(), Duration::from_secs(30));
     assert_eq!(
         node.poll(&[("a", "1")]).await,
-        names(&[]),
+        ok_names(&[]),
         "what does not differ needs no leader"
     );
 }
@@ -261,27 +272,30 @@ async fn unreadable_config_hides_no_other() {
     let (stop, started) = (Shutdown::new(), clock::now());
     let client = [("secret", "0"), ("a", "1")];
     let no_secret = |key: &ConfigKey| key.data_id() != "secret";
-    let (changed, ()) = tokio::join!(node.poll_by(&client, &stop, &no_secret), async {
+    let (changed, ()) = tokio::join!(node.poll_with_permissions(&client, &stop, &no_secret), async {
         tokio::time::sleep(Duration::from_secs(3)).await;
         node.publish("secret", "2");
         tokio::time::sleep(Duration::from_secs(3)).await;
         node.publish("a", "2");
     });
-    assert_eq!((changed, started.elapsed().as_secs()), (names(&["a"]), 6));
+    assert_eq!((changed, started.elapsed().as_secs()), (ok_names(&["a"]), 6));
 
     // The permission is granted after four seconds.
     let started = clock::now();
     let granted = |key: &ConfigKey| no_secret(key) || started.elapsed() >= Duration::from_secs(4);
     let client = [("secret", "0"), ("a", "2")];
-    let changed = node.poll_by(&client, &stop, &granted).await;
-    assert_eq!((changed, started.elapsed().as_secs()), (names(&["secret"]), 4));
+    let changed = node.poll_with_permissions(&client, &stop, &granted).await;
+    assert_eq!((changed, started.elapsed().as_secs()), (ok_names(&["secret"]), 4));
 
     // A client that may read nothing gets an error when a config changes.
-    let (changed, ()) = tokio::join!(node.poll_by(&[("a", "2")], &stop, &|_| false), async {
-        tokio::time::sleep(Duration::from_secs(3)).await;
-        node.publish("a", "3");
-    });
-    assert_eq!(changed, Err(Denied::NotAllowed.into()));
+    let (changed, ()) = tokio::join!(
+        node.poll_with_permissions(&[("a", "2")], &stop, &|_| false),
+        async {
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            node.publish("a", "3");
+        }
+    );
+    assert_eq!(changed, Err(AccessDenied::NotAllowed.into()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -292,11 +306,11 @@ async fn shutdown_ends_all_polls_immediately() {
         let stop = Shutdown::new();
         let started = clock::now();
         let client = [("a", has)];
-        let (changed, ()) = tokio::join!(node.poll_until(&client, &stop), async {
+        let (changed, ()) = tokio::join!(node.poll_until_shutdown(&client, &stop), async {
             tokio::time::sleep(Duration::from_secs(1)).await;
             stop.begin();
         });
-        assert_eq!(changed, names(&[]));
+        assert_eq!(changed, ok_names(&[]));
         assert_eq!(started.elapsed(), Duration::from_secs(1));
     }
 }
@@ -306,7 +320,7 @@ async fn dropped_poll_removes_its_watches() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let poll = node.poll(&[("a", "1")]);
     assert!(tokio::time::timeout(Duration::from_secs(1), poll).await.is_err());
-    assert_eq!(node.push.load(), (0, 0, 0));
+    assert_eq!(node.push.watch_counts(), (0, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -318,29 +332,30 @@ async fn replaced_state_triggers_full_comparison() {
         node.state.lock().unwrap().insert(key("b"), md5("2"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
     });
-    assert_eq!(changed, names(&["b"]));
+    assert_eq!(changed, ok_names(&["b"]));
 }
 
 #[tokio::test(start_paused = true)]
 async fn short_poll_waits_only_for_read_index() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let soon = || clock::now() + Duration::from_secs(2);
-    let changed = compare_once(&*node, listen(&[("a", "1")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()));
     *node.lag.lock().unwrap() = vec![("a", "2")];
-    let changed = compare_once(&*node, listen(&[("a", "2")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, listen_request(&[("a", "2")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()), "the node lagged");
-    let changed = compare_once(&*node, listen(&[("a", "1")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert_eq!(changed.map(|changed| changed.len()), Ok(1));
     node.leader.send_replace(false);
-    let changed = compare_once(&*node, listen(&[("a", "1")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert!(matches!(changed, Err(Error::Unavailable(_))), "{changed:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn rejection_above_watch_limit_is_delayed() {
     let node = ScriptedNode::new(&[]);
-    node.capacity.charge(WatchKind::Configs, WATCH_BYTES_MIN);
+    node.capacity
+        .charge_watch_bytes(WatchKind::Configs, WATCH_BYTES_MIN);
     let started = clock::now();
     assert!(matches!(node.poll(&[("a", "")]).await, Err(Error::Overloaded(_))));
     assert!(started.elapsed() >= Duration::from_secs(1));
@@ -368,10 +383,11 @@ async fn polling_client_converges_to_latest_content() {
         let client = async {
             let mut has = md5("0");
             while has != md5("20") {
-                let mut listen = listen(&[("a", "x")]);
+                let mut listen = listen_request(&[("a", "x")]);
                 listen.entries[0].seen = ClientConfigVersion::Md5(has);
                 let deadline = clock::now() + Duration::from_secs(30);
-                let changed = wait(&*node, &node.push, &Shutdown::new(), listen, deadline, &|_| true).await;
+                let changed =
+                    wait_for_changes(&*node, &node.push, &Shutdown::new(), listen, deadline, &|_| true).await;
                 assert_eq!(
                     changed.map(|changed| changed.len()),
                     Ok(1),

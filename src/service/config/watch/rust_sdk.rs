@@ -69,13 +69,13 @@ pub(super) struct UnreportedListens {
     spelling: Box<str>,
     /// Time by which the client will have reported its configs.
     until: Instant,
-    /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::begin`].
+    /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::take_speculative_changes`].
     newcomer: Mutex<Option<NewClient>>,
 }
 
 impl UnreportedListens {
     /// `None` for a client that reports its configs as soon as it has connected.
-    pub(super) fn of(who: &ListenerInfo<'_>, push: &Arc<ConfigPush>) -> Option<UnreportedListens> {
+    pub(super) fn for_client(who: &ListenerInfo<'_>, push: &Arc<ConfigPush>) -> Option<UnreportedListens> {
         who.reports_configs_late().then(|| UnreportedListens {
             namespace: NamespaceId::new(who.namespace),
             spelling: who.namespace.into(),
@@ -86,17 +86,17 @@ impl UnreportedListens {
 
     /// The client's spelling of the namespace of a config that it may listen to. `None` if it cannot listen to this
     /// config, or has reported all its configs by now.
-    pub(super) fn spelling_of(&self, key: &ConfigKey) -> Option<&str> {
-        let may_listen = self.is_in_its_namespace(key) && clock::now() < self.until;
+    pub(super) fn namespace_spelling(&self, key: &ConfigKey) -> Option<&str> {
+        let may_listen = self.is_in_client_namespace(key) && clock::now() < self.until;
         may_listen.then_some(&*self.spelling)
     }
 
-    pub(super) fn is_in_its_namespace(&self, key: &ConfigKey) -> bool {
+    pub(super) fn is_in_client_namespace(&self, key: &ConfigKey) -> bool {
         key.namespace() == self.namespace.as_str()
     }
 
     /// The stream of changes to notify the client of; `None` on the second call.
-    pub(super) fn begin(&self) -> Option<SpeculativeChanges> {
+    pub(super) fn take_speculative_changes(&self) -> Option<SpeculativeChanges> {
         let mut newcomer = self.newcomer.lock().unwrap_or_else(PoisonError::into_inner);
         Some(SpeculativeChanges {
             newcomer: newcomer.take()?,
@@ -143,10 +143,10 @@ pub(super) fn enqueue_speculative(
     outbox: &mut Outbox<ConfigKey>,
 ) {
     let now = clock::now();
-    let mut inner = watch.inner();
+    let mut inner = watch.lock_state();
     for key in changed {
         if inner.watched_mut(&key).is_none() {
-            outbox.mark(key, now);
+            outbox.mark_pending(key, now);
         }
     }
 }
@@ -156,8 +156,8 @@ impl ConfigWatch {
     /// for it, sent just before the connection is closed, makes the client reconnect.
     pub fn reconnect_trigger_key(&self) -> Option<ConfigKey> {
         let silence = self.silence.as_ref()?;
-        let inner = self.inner();
+        let inner = self.lock_state();
         let mut keys = inner.by_key.keys();
-        keys.find(|key| silence.is_in_its_namespace(key)).cloned()
+        keys.find(|key| silence.is_in_client_namespace(key)).cloned()
     }
 }

@@ -7,7 +7,7 @@ use raft::Index;
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::service::config::Name;
+use crate::service::config::RawConfigName;
 use crate::service::config::listen::tests::{ScriptedNode, key, md5};
 use domain::config::{GrayVersions, Versions};
 use domain::model::Md5;
@@ -18,11 +18,11 @@ mod permissions;
 mod reminders;
 mod rust_sdk;
 
-fn soon() -> Instant {
+fn near_deadline() -> Instant {
     clock::now() + LISTEN_TIMEOUT
 }
 
-fn open(node: &ScriptedNode, ip: &str) -> ConfigWatch {
+fn open_test_watch(node: &ScriptedNode, ip: &str) -> ConfigWatch {
     let who = ListenerInfo {
         ip,
         agent: "Nacos-Java-Client:v3.0.3",
@@ -31,7 +31,7 @@ fn open(node: &ScriptedNode, ip: &str) -> ConfigWatch {
     ConfigWatch::new(&node.push, &who, node.moment())
 }
 
-fn listened(name: &str, content: &str) -> ListenedConfig {
+fn listened_config(name: &str, content: &str) -> ListenedConfig {
     let seen = match content {
         "" => ClientConfigVersion::Nothing,
         content => ClientConfigVersion::Md5(md5(content)),
@@ -43,16 +43,20 @@ fn listened(name: &str, content: &str) -> ListenedConfig {
     }
 }
 
-async fn listens(node: &ScriptedNode, watch: &ConfigWatch, has: &[(&str, &str)]) -> Result<Vec<String>> {
-    let entries = has.iter().map(|(name, content)| listened(name, content));
-    let changed = listen(node, watch, entries.collect(), soon()).await?;
+async fn send_listen_request(
+    node: &ScriptedNode,
+    watch: &ConfigWatch,
+    has: &[(&str, &str)],
+) -> Result<Vec<String>> {
+    let entries = has.iter().map(|(name, content)| listened_config(name, content));
+    let changed = listen(node, watch, entries.collect(), near_deadline()).await?;
     Ok(changed
         .iter()
         .map(|entry| entry.key.data_id().to_owned())
         .collect())
 }
 
-fn names(names: &[&str]) -> Result<Vec<String>> {
+fn ok_names(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
@@ -72,19 +76,19 @@ struct Client {
 }
 
 impl Client {
-    fn notified(&self) -> Vec<String> {
+    fn notified_data_ids(&self) -> Vec<String> {
         let notified = std::mem::take(&mut *self.notified.lock().unwrap());
         notified.into_iter().map(|(_, name, _)| name).collect()
     }
 
-    fn release(&self) {
+    fn release_acks(&self) {
         let held = std::mem::take(&mut *self.held.lock().unwrap());
         held.into_iter()
             .for_each(|(_, ack)| ack.send(true).expect("it waits"));
     }
 }
 
-impl Pusher for Client {
+impl ConfigPusher for Client {
     fn may_notify(&self, key: &ConfigKey) -> bool {
         !key.data_id().starts_with("secret")
     }
@@ -137,7 +141,7 @@ async fn run_with_pusher<R>(
         biased;
         done = script => done,
         () = Arc::clone(&node.push).run() => unreachable!("the pusher does not end"),
-        unresponsive = deliver(&**node, watch, client, &node.push.metrics, &client.counts) => panic!("{unresponsive}"),
+        unresponsive = deliver_notifications(&**node, watch, client, &node.push.metrics, &client.counts) => panic!("{unresponsive}"),
     }
 }
 
@@ -148,19 +152,22 @@ async fn settle() {
 #[tokio::test(start_paused = true)]
 async fn listen_returns_changes_in_order_and_later_changes_notify() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&["c", "gone", "b"]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_names(&["c", "gone", "b"])
+        );
         settle().await;
-        assert_eq!(client.notified(), [""; 0]);
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         node.publish("a", "2");
         node.publish("other", "2");
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
+        assert_eq!(client.notified_data_ids(), ["a"]);
         node.publish("never", "1");
         settle().await;
-        assert_eq!(client.notified(), ["never"]);
+        assert_eq!(client.notified_data_ids(), ["never"]);
     })
     .await;
 }
@@ -169,12 +176,15 @@ async fn listen_returns_changes_in_order_and_later_changes_notify() {
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     *node.after_next_look.lock().unwrap() = Some(("a", "2"));
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&[])
+        );
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
+        assert_eq!(client.notified_data_ids(), ["a"]);
     })
     .await;
 }
@@ -184,19 +194,22 @@ async fn change_right_after_comparison_notifies() {
 #[tokio::test(start_paused = true)]
 async fn revert_to_last_reported_content_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&[])
+        );
         for content in ["2", "1", "2"] {
             node.publish("a", content);
             settle().await;
-            assert_eq!(client.notified(), ["a"], "{content}");
+            assert_eq!(client.notified_data_ids(), ["a"], "{content}");
         }
         node.publish("a", "1");
         node.publish("a", "2");
         settle().await;
         assert_eq!(
-            client.notified(),
+            client.notified_data_ids(),
             ["a"],
             "there and back at once: it may have read in between"
         );
@@ -209,42 +222,57 @@ async fn revert_to_last_reported_content_notifies() {
 #[tokio::test(start_paused = true)]
 async fn lagging_node_does_not_notify_until_caught_up() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     node.leader.send_replace(false);
     *node.lag.lock().unwrap() = vec![("a", "2"), ("a", "3")];
     run_with_pusher(&node, &watch, &client, async {
         // The client happens to have the same content as this node. Even so, the next version applied here may be older
         // than the client's.
-        assert_eq!(listens(&node, &watch, &[("b", "1")]).await, names(&[]));
-        let late = listens(&node, &watch, &[("a", "3")]).await;
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("b", "1")]).await,
+            ok_names(&[])
+        );
+        let late = send_listen_request(&node, &watch, &[("a", "3")]).await;
         assert!(matches!(late, Err(Error::Unavailable(_))), "{late:?}");
         node.publish("a", "2");
         node.publish("b", "2");
         tokio::time::sleep(Duration::from_secs(60)).await;
-        assert_eq!(client.notified(), [""; 0], "no leader, nothing told");
+        assert_eq!(client.notified_data_ids(), [""; 0], "no leader, nothing told");
         node.leader.send_replace(true);
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert_eq!(node.md5_of("a"), Some(md5("3")));
-        let mut notified = client.notified();
+        assert_eq!(node.current_md5("a"), Some(md5("3")));
+        let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         notified.dedup();
         assert_eq!(notified, ["a", "b"]);
-        assert_eq!(listens(&node, &watch, &[("a", "3")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "3")]).await,
+            ok_names(&[])
+        );
         let rounds = *node.rounds.lock().unwrap();
         node.publish("a", "4");
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
-        assert_eq!(listens(&node, &watch, &[("a", "3")]).await, names(&["a"]));
-        assert_eq!(listens(&node, &watch, &[("a", "4")]).await, names(&[]));
+        assert_eq!(client.notified_data_ids(), ["a"]);
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "3")]).await,
+            ok_names(&["a"])
+        );
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "4")]).await,
+            ok_names(&[])
+        );
         node.publish("a", "5");
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
+        assert_eq!(client.notified_data_ids(), ["a"]);
         assert_eq!(
             *node.rounds.lock().unwrap(),
             rounds,
             "what this node told itself needs no proof"
         );
-        assert_eq!(listens(&node, &watch, &[("a", "6")]).await, names(&["a"]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "6")]).await,
+            ok_names(&["a"])
+        );
         assert_eq!(
             *node.rounds.lock().unwrap(),
             rounds + 1,
@@ -258,20 +286,23 @@ async fn lagging_node_does_not_notify_until_caught_up() {
 #[tokio::test(start_paused = true)]
 async fn notifications_wait_for_listen_response() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&[])
+        );
         node.publish("a", "2");
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
+        assert_eq!(client.notified_data_ids(), ["a"]);
         node.leader.send_replace(false);
         let listening = async {
             assert_eq!(
-                listens(&node, &watch, &[("b", "0")]).await,
-                names(&["b"]),
+                send_listen_request(&node, &watch, &[("b", "0")]).await,
+                ok_names(&["b"]),
                 "what came meanwhile is in the answer"
             );
-            assert_eq!(client.notified(), [""; 0], "nothing before the answer");
+            assert_eq!(client.notified_data_ids(), [""; 0], "nothing before the answer");
         };
         tokio::join!(listening, async {
             settle().await;
@@ -280,7 +311,7 @@ async fn notifications_wait_for_listen_response() {
             node.leader.send_replace(true);
         });
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert_eq!(client.notified(), ["b"]);
+        assert_eq!(client.notified_data_ids(), ["b"]);
     })
     .await;
 }
@@ -290,18 +321,25 @@ async fn notifications_wait_for_listen_response() {
 #[tokio::test(start_paused = true)]
 async fn notification_right_after_listen_response_is_delayed() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &[("a", "0")]).await, names(&["a"]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "0")]).await,
+            ok_names(&["a"])
+        );
         node.publish("a", "2");
         tokio::time::sleep(POST_RESPONSE_DELAY - Duration::from_millis(2)).await;
-        assert_eq!(client.notified(), [""; 0]);
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         tokio::time::sleep(Duration::from_millis(4)).await;
-        assert_eq!(client.notified(), ["a"]);
+        assert_eq!(client.notified_data_ids(), ["a"]);
         node.publish("a", "3");
-        client.release();
+        client.release_acks();
         tokio::time::sleep(Duration::from_millis(2)).await;
-        assert_eq!(client.notified(), ["a"], "without a listen nothing waits");
+        assert_eq!(
+            client.notified_data_ids(),
+            ["a"],
+            "without a listen nothing waits"
+        );
     })
     .await;
 }
@@ -309,14 +347,14 @@ async fn notification_right_after_listen_response_is_delayed() {
 #[tokio::test(start_paused = true)]
 async fn burst_is_coalesced_and_last_change_notifies() {
     let node = ScriptedNode::new(&[("a", "0"), ("b", "0")]);
-    let watch = open(&node, "ip");
+    let watch = open_test_watch(&node, "ip");
     let client = Client {
         slow: true,
         ..Client::default()
     };
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "0"), ("b", "0")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
         for content in 1..=1_000 {
             node.publish("a", &content.to_string());
             node.publish("b", &content.to_string());
@@ -324,15 +362,15 @@ async fn burst_is_coalesced_and_last_change_notifies() {
                 settle().await;
             }
         }
-        assert_eq!(client.notified(), ["a", "b"], "one outstanding for each");
-        client.release();
+        assert_eq!(client.notified_data_ids(), ["a", "b"], "one outstanding for each");
+        client.release_acks();
         settle().await;
-        let mut notified = client.notified();
+        let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         assert_eq!(notified, ["a", "b"], "the last change");
-        client.release();
+        client.release_acks();
         settle().await;
-        assert_eq!(client.notified(), [""; 0]);
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         assert_eq!(client.outstanding_max.load(Relaxed), 2);
     })
     .await;
@@ -341,20 +379,23 @@ async fn burst_is_coalesced_and_last_change_notifies() {
 #[tokio::test(start_paused = true)]
 async fn unacknowledged_key_blocks_no_other() {
     let node = ScriptedNode::new(&[("deaf", "0"), ("b", "0")]);
-    let watch = open(&node, "ip");
+    let watch = open_test_watch(&node, "ip");
     let client = Client {
         deaf_to: vec!["deaf"],
         ..Client::default()
     };
     run_with_pusher(&node, &watch, &client, async {
         let has = [("deaf", "0"), ("b", "0")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
         node.publish("deaf", "1");
         for content in ["1", "2", "3"] {
             node.publish("b", content);
             settle().await;
         }
-        assert_eq!(listens(&node, &watch, &[("b", "3")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("b", "3")]).await,
+            ok_names(&[])
+        );
         tokio::time::sleep(Duration::from_secs(40)).await;
         let mut notified: BTreeMap<String, Vec<u64>> = BTreeMap::new();
         for (at, name, _) in client.notified.lock().unwrap().drain(..) {
@@ -369,7 +410,7 @@ async fn unacknowledged_key_blocks_no_other() {
         watch.unlisten([key("deaf")].iter());
         tokio::time::sleep(Duration::from_secs(100)).await;
         assert_eq!(
-            client.notified(),
+            client.notified_data_ids(),
             [""; 0],
             "nobody repeats what nobody listens to"
         );
@@ -380,16 +421,19 @@ async fn unacknowledged_key_blocks_no_other() {
 #[tokio::test(start_paused = true)]
 async fn unresponsive_client_is_dropped_after_fifty_retries() {
     let node = ScriptedNode::new(&[("deaf", "0")]);
-    let watch = open(&node, "ip");
+    let watch = open_test_watch(&node, "ip");
     let client = Client {
         deaf_to: vec!["deaf"],
         ..Client::default()
     };
     START.with(|start| start.set(Some(clock::now())));
-    assert_eq!(listens(&node, &watch, &[("deaf", "0")]).await, names(&[]));
+    assert_eq!(
+        send_listen_request(&node, &watch, &[("deaf", "0")]).await,
+        ok_names(&[])
+    );
     node.publish("deaf", "1");
     tokio::select! {
-        Unresponsive = deliver(&*node, &watch, &client, &node.push.metrics, &client.counts) => {}
+        ClientUnresponsive = deliver_notifications(&*node, &watch, &client, &node.push.metrics, &client.counts) => {}
         () = Arc::clone(&node.push).run() => unreachable!("the pusher does not end"),
     }
     let notified = client.notified.lock().unwrap();
@@ -405,15 +449,17 @@ async fn notifications_use_client_namespace_spelling() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let spellings = [None, Some(""), Some("public"), Some("PUBLIC"), Some("null")];
     for spelling in spellings {
-        let (watch, client) = (open(&node, "ip"), Client::default());
+        let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
         run_with_pusher(&node, &watch, &client, async {
-            let name = Name {
+            let name = RawConfigName {
                 namespace: spelling,
                 group: Some("g"),
                 data_id: Some("a"),
             };
             let entry = || ListenedConfig::new(&name, ClientConfigVersion::Other).expect("a name");
-            let changed = listen(&*node, &watch, vec![entry()], soon()).await.unwrap();
+            let changed = listen(&*node, &watch, vec![entry()], near_deadline())
+                .await
+                .unwrap();
             assert_eq!(changed, [entry()], "all of them are the default namespace");
             assert_eq!(changed[0].namespace(), spelling);
             node.publish("a", "2");
@@ -431,47 +477,51 @@ async fn notifications_use_client_namespace_spelling() {
 #[tokio::test(start_paused = true)]
 async fn watches_end_on_unlisten_and_disconnect() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]));
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]), "again");
-        assert_eq!((node.push.load(), watch.len()), ((1, 2, 2), 2));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_names(&[]),
+            "again"
+        );
+        assert_eq!((node.push.watch_counts(), watch.len()), ((1, 2, 2), 2));
         watch.unlisten([key("a"), key("x")].iter());
-        assert_eq!((node.push.load(), watch.len()), ((1, 1, 1), 1));
+        assert_eq!((node.push.watch_counts(), watch.len()), ((1, 1, 1), 1));
         node.publish("a", "2");
         node.publish("b", "2");
         settle().await;
-        assert_eq!(client.notified(), ["b"]);
+        assert_eq!(client.notified_data_ids(), ["b"]);
         assert_eq!(
-            listens(&node, &watch, &[("a", "1")]).await,
-            names(&["a"]),
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&["a"]),
             "it may come back"
         );
         assert!(!watch.is_empty());
     })
     .await;
     drop(watch);
-    assert_eq!(node.push.load(), (0, 0, 0));
+    assert_eq!(node.push.watch_counts(), (0, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn replaced_state_notifies_possibly_stale_configs() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1"), ("c", "1")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
         node.publish("c", "2");
         settle().await;
-        assert_eq!(client.notified(), ["c"]);
+        assert_eq!(client.notified_data_ids(), ["c"]);
         node.state.lock().unwrap().insert(key("b"), md5("2"));
         // The reported version of `c` is current again, but the client was notified in the meantime and may have read
         // another.
         node.state.lock().unwrap().insert(key("c"), md5("1"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
         settle().await;
-        let mut notified = client.notified();
+        let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         assert_eq!(notified, ["b", "c"]);
     })
@@ -483,47 +533,53 @@ async fn ten_thousand_keys_in_one_request() {
     let all: Vec<String> = (0..10_000).map(|n| format!("d{n}")).collect();
     let configs: Vec<(&str, &str)> = all.iter().map(|name| (name.as_str(), "1")).collect();
     let node = ScriptedNode::new(&configs);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &configs).await, names(&[]));
-        assert_eq!(node.push.load(), (1, 10_000, 10_000));
+        assert_eq!(send_listen_request(&node, &watch, &configs).await, ok_names(&[]));
+        assert_eq!(node.push.watch_counts(), (1, 10_000, 10_000));
         let old: Vec<_> = configs.iter().map(|(name, _)| (*name, "0")).collect();
-        let changed = listens(&node, &watch, &old).await.expect("a leader");
+        let changed = send_listen_request(&node, &watch, &old).await.expect("a leader");
         assert_eq!(changed, all);
         for (name, _) in &configs {
             node.publish(name, "2");
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let mut notified = client.notified();
+        let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         notified.dedup();
         assert_eq!(notified.len(), 10_000);
     })
     .await;
     drop(watch);
-    assert_eq!(node.push.load(), (0, 0, 0));
+    assert_eq!(node.push.watch_counts(), (0, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn listen_above_watch_limit_is_rejected() {
     let node = ScriptedNode::new(&[]);
-    node.capacity.charge(WatchKind::Configs, WATCH_BYTES_MIN);
-    let watch = open(&node, "ip");
-    let refused = listens(&node, &watch, &[("a", "")]).await;
+    node.capacity
+        .charge_watch_bytes(WatchKind::Configs, WATCH_BYTES_MIN);
+    let watch = open_test_watch(&node, "ip");
+    let refused = send_listen_request(&node, &watch, &[("a", "")]).await;
     assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn connection_can_switch_configs_indefinitely() {
     let node = ScriptedNode::new(&[]);
-    let watch = open(&node, "ip");
-    let all: Vec<_> = (0..WATCHED_MAX).map(|n| listened(&n.to_string(), "")).collect();
+    let watch = open_test_watch(&node, "ip");
+    let all: Vec<_> = (0..WATCHED_CONFIGS_MAX)
+        .map(|n| listened_config(&n.to_string(), ""))
+        .collect();
     let keys: Vec<_> = all.iter().map(|entry| entry.key.clone()).collect();
-    assert_eq!(listen(&*node, &watch, all, soon()).await, Ok(vec![]));
-    let one_more = listens(&node, &watch, &[("more", "")]).await;
+    assert_eq!(listen(&*node, &watch, all, near_deadline()).await, Ok(vec![]));
+    let one_more = send_listen_request(&node, &watch, &[("more", "")]).await;
     assert!(matches!(one_more, Err(Error::Overloaded(_))), "{one_more:?}");
     watch.unlisten(keys.iter());
-    assert_eq!(listens(&node, &watch, &[("more", "")]).await, names(&[]));
+    assert_eq!(
+        send_listen_request(&node, &watch, &[("more", "")]).await,
+        ok_names(&[])
+    );
 }
 
 /// A client that behaves like an SDK (after a notification it sends its MD5, and reads the config if that differs)
@@ -540,7 +596,7 @@ async fn client_converges_monotonically_under_any_timing() {
             (random >> 33) % below
         };
         let node = ScriptedNode::new(&[("a", "0")]);
-        let watch = open(&node, "ip");
+        let watch = open_test_watch(&node, "ip");
         let client = Client {
             slow: true,
             ..Client::default()
@@ -557,20 +613,20 @@ async fn client_converges_monotonically_under_any_timing() {
             let versions: Vec<Md5> = (0..=20).map(|version| md5(&version.to_string())).collect();
             let mut has = 0;
             assert_eq!(
-                listens(&node, &watch, &[("a", "0")]).await.map(drop),
+                send_listen_request(&node, &watch, &[("a", "0")]).await.map(drop),
                 Ok(()),
                 "seed {seed}"
             );
             let ends = clock::now() + lifetime;
             while clock::now() < ends {
                 tokio::time::sleep(Duration::from_millis(listen_pause)).await;
-                if client.notified().is_empty() {
+                if client.notified_data_ids().is_empty() {
                     continue;
                 }
-                client.release();
-                let changed = listens(&node, &watch, &[("a", &has.to_string())]).await;
-                if changed != names(&[]) {
-                    let reads = node.md5_of("a");
+                client.release_acks();
+                let changed = send_listen_request(&node, &watch, &[("a", &has.to_string())]).await;
+                if changed != ok_names(&[]) {
+                    let reads = node.current_md5("a");
                     let read = versions.iter().position(|version| Some(*version) == reads);
                     let read = read.expect("a version");
                     assert!(read >= has, "seed {seed}: back from {has} to {read}");
@@ -618,9 +674,12 @@ async fn gray_version_notifies_only_matching_clients() {
     for (before, after, expected) in cases {
         let node = ScriptedNode::new(&[("a", "1")]);
         for (ip, expected) in ["10.0.0.1", "10.0.0.2"].iter().zip(expected) {
-            let (watch, client) = (open(&node, ip), Client::default());
+            let (watch, client) = (open_test_watch(&node, ip), Client::default());
             run_with_pusher(&node, &watch, &client, async {
-                assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
+                assert_eq!(
+                    send_listen_request(&node, &watch, &[("a", "1")]).await,
+                    ok_names(&[])
+                );
                 node.push.on_change(vec![Event::ConfigChanged {
                     key: key("a"),
                     index: Index(1),
@@ -628,7 +687,11 @@ async fn gray_version_notifies_only_matching_clients() {
                     after: after.clone(),
                 }]);
                 settle().await;
-                assert_eq!(client.notified().len(), usize::from(expected), "{ip}: {before:?}");
+                assert_eq!(
+                    client.notified_data_ids().len(),
+                    usize::from(expected),
+                    "{ip}: {before:?}"
+                );
             })
             .await;
         }

@@ -4,9 +4,9 @@
 //! immediately. SDKs treat a config that is missing from a response as unchanged, and send it again only after minutes.
 //! So this node tracks it, and notifies the client as soon as the permission is granted.
 
-use super::{ConfigWatch, Inner, WATCHED_MAX};
+use super::{ConfigWatch, ConfigWatchState, WATCHED_CONFIGS_MAX};
 use crate::service::access::review::PermissionReview;
-use crate::service::base::freshness::Moment;
+use crate::service::base::freshness::ReadPoint;
 use crate::service::config::Configs;
 use crate::service::config::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use domain::config::ClientConfigVersion;
@@ -24,16 +24,16 @@ pub(super) struct WithheldConfig {
 
 impl Configs {
     /// Checks for each config that a connection listens to whether the client may read it.
-    pub fn review_watch(
+    pub fn recheck_watch_permissions(
         &self,
         watch: &ConfigWatch,
         may_read: &mut dyn FnMut(&ConfigKey) -> bool,
     ) -> PermissionReview {
-        review(self, watch, may_read)
+        recheck_permissions(self, watch, may_read)
     }
 }
 
-pub(super) fn review(
+pub(super) fn recheck_permissions(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     may_read: &mut dyn FnMut(&ConfigKey) -> bool,
@@ -42,16 +42,16 @@ pub(super) fn review(
     let mut reviewed = PermissionReview::default();
     let mut lost = watch.keys();
     lost.retain(|key| !may_read(key));
-    let mut gained: Vec<_> = watch.inner().withheld.keys().cloned().collect();
+    let mut gained: Vec<_> = watch.lock_state().withheld.keys().cloned().collect();
     gained.retain(|key| may_read(key));
     // The lock is taken for each config separately, because notifications must not wait for all of them.
     for key in &lost {
-        reviewed.ended += usize::from(watch.inner().withhold(key));
+        reviewed.ended += usize::from(watch.lock_state().withhold(key));
     }
     for key in gained {
-        reviewed.revived += usize::from(watch.inner().resume(truth, key, asked));
+        reviewed.revived += usize::from(watch.lock_state().resume(truth, key, asked));
     }
-    reviewed.withheld = watch.inner().withheld.len();
+    reviewed.withheld = watch.lock_state().withheld.len();
     reviewed
 }
 
@@ -62,9 +62,9 @@ impl ConfigWatch {
     /// There are too many watches.
     pub fn withhold(&self, entries: Vec<ListenedConfig>) -> Result<(), TooManyWatches> {
         for entry in entries {
-            let mut inner = self.inner();
+            let mut inner = self.lock_state();
             inner.remove(&entry.key);
-            if inner.len() >= WATCHED_MAX {
+            if inner.len() >= WATCHED_CONFIGS_MAX {
                 return Err(TooManyWatches);
             }
             let ListenedConfig { key, seen, spelling } = entry;
@@ -74,7 +74,7 @@ impl ConfigWatch {
     }
 }
 
-impl Inner {
+impl ConfigWatchState {
     /// Stops notifications of a config. Returns false if the client does not listen to it any more.
     fn withhold(&mut self, key: &ConfigKey) -> bool {
         let Some(slot) = self.by_key.get(key).copied() else {
@@ -102,13 +102,13 @@ impl Inner {
     }
 
     /// Resumes notifications for a config, and notifies immediately if the client's version differs.
-    fn resume(&mut self, truth: &impl ConfigStateSource, key: ConfigKey, asked: Moment) -> bool {
+    fn resume(&mut self, truth: &impl ConfigStateSource, key: ConfigKey, asked: ReadPoint) -> bool {
         let Some(withheld) = self.withheld.remove(&key) else {
             return false;
         };
         let WithheldConfig { seen, spelling } = withheld;
         let mut entry = ListenedConfig { key, seen, spelling };
-        if self.put(truth, &mut entry, asked).is_err() {
+        if self.upsert_watch(truth, &mut entry, asked).is_err() {
             // This node has too many watches. The next check of the permissions tries again.
             let ListenedConfig { key, seen, spelling } = entry;
             self.withheld.insert(key, WithheldConfig { seen, spelling });

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::sync::{MutexGuard, PoisonError};
 
-use super::{NamingClient, SUBSCRIBED_MAX};
+use super::{NamingClient, SUBSCRIPTIONS_PER_CONNECTION_MAX};
 use crate::service::access::review::PermissionReview;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
@@ -16,12 +16,12 @@ const UNAUTHENTICATED_WITHHELD_MAX: usize = 100;
 impl NamingClient {
     /// Records a subscription to a service that the client may not read. `is_known` is true for an authenticated
     /// client. The subscription is ignored if there are too many.
-    pub fn withhold(&self, service: &ServiceKey, filter: Filter, is_known: bool) {
+    pub fn record_denied_subscription(&self, service: &ServiceKey, filter: Filter, is_known: bool) {
         self.unsubscribe(service);
-        let mut withheld = self.withheld();
+        let mut withheld = self.lock_denied_subscriptions();
         if withheld.len()
             < if is_known {
-                SUBSCRIBED_MAX
+                SUBSCRIPTIONS_PER_CONNECTION_MAX
             } else {
                 UNAUTHENTICATED_WITHHELD_MAX
             }
@@ -31,20 +31,20 @@ impl NamingClient {
     }
 
     /// Checks for each subscription whether the client may read the service.
-    pub fn review(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> PermissionReview {
+    pub fn recheck_permissions(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> PermissionReview {
         let mut reviewed = PermissionReview::default();
-        for service in self.services() {
+        for service in self.subscribed_services() {
             if !may_read(&service)
                 && let Some(filter) = self.take_subscription(&service)
             {
-                self.withheld().insert(service, filter);
+                self.lock_denied_subscriptions().insert(service, filter);
                 reviewed.ended += 1;
             }
         }
-        let mut gained: Vec<_> = self.withheld().keys().cloned().collect();
+        let mut gained: Vec<_> = self.lock_denied_subscriptions().keys().cloned().collect();
         gained.retain(|service| may_read(service));
         for service in gained {
-            let Some(filter) = self.withheld().remove(&service) else {
+            let Some(filter) = self.lock_denied_subscriptions().remove(&service) else {
                 continue;
             };
             // The current list is pushed to the client.
@@ -52,15 +52,15 @@ impl NamingClient {
                 reviewed.revived += 1;
             } else {
                 // This node has too many subscriptions. The next check of the permissions tries again.
-                self.withheld().insert(service, filter);
+                self.lock_denied_subscriptions().insert(service, filter);
             }
         }
-        reviewed.withheld = self.withheld().len();
+        reviewed.withheld = self.lock_denied_subscriptions().len();
         reviewed
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    pub(super) fn withheld(&self) -> MutexGuard<'_, HashMap<ServiceKey, Filter>> {
+    pub(super) fn lock_denied_subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Filter>> {
         self.withheld.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -16,14 +16,14 @@ use engine::discovery::{Discovery, DiscoveryParts, ResponseFormat};
 use engine::push::{NamingClientInfo, NamingPush};
 use engine::shutdown::Shutdown;
 
-const MS: Duration = Duration::from_millis(1);
-const S: Duration = Duration::from_secs(1);
+const MILLISECOND: Duration = Duration::from_millis(1);
+const SECOND: Duration = Duration::from_secs(1);
 
 fn service() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "shop")
 }
 
-fn at(port: u16) -> (Endpoint, Instance, bool) {
+fn instance_on_port(port: u16) -> (Endpoint, Instance, bool) {
     (Endpoint::new("10.0.0.1", port, ""), Instance::default(), true)
 }
 
@@ -39,14 +39,14 @@ struct TestNode {
 
 impl TestNode {
     async fn new() -> TestNode {
-        let world = TestNode::begin(tempfile::tempdir().expect("a folder"));
+        let world = TestNode::start_in_directory(tempfile::tempdir().expect("a folder"));
         while world.discovery.readiness() != engine::discovery::Readiness::Ready {
-            tokio::time::sleep(MS).await;
+            tokio::time::sleep(MILLISECOND).await;
         }
         world
     }
 
-    fn begin(folder: TempDir) -> TestNode {
+    fn start_in_directory(folder: TempDir) -> TestNode {
         let push = NamingPush::new(Arc::default());
         let pushing = Arc::clone(&push);
         let discovery = Discovery::open(DiscoveryParts {
@@ -92,7 +92,7 @@ impl TestNode {
     }
 
     /// Connects a client and starts to serve it.
-    fn served(&self, id: &str) -> (Arc<NamingClient>, Pusher) {
+    fn connect_served_client(&self, id: &str) -> (Arc<NamingClient>, Pusher) {
         let (client, pusher) = (self.client(id), Pusher::default());
         let (own, carried) = (Arc::clone(&client), pusher.clone());
         drop(tokio::spawn(async move {
@@ -139,20 +139,20 @@ struct PushLog {
 }
 
 impl Pusher {
-    fn with<T>(&self, look: impl FnOnce(&mut PushLog) -> T) -> T {
+    fn with_log<T>(&self, look: impl FnOnce(&mut PushLog) -> T) -> T {
         look(&mut self.0.lock().expect("no panics"))
     }
 
     /// Pushes since the last call.
     fn take(&self) -> Vec<Vec<u16>> {
-        let pushed = self.with(|carried| std::mem::take(&mut carried.pushed));
+        let pushed = self.with_log(|carried| std::mem::take(&mut carried.pushed));
         let stamps: Vec<u64> = pushed.iter().map(|(_, _, stamp)| *stamp).collect();
         assert!(stamps.is_sorted(), "{stamps:?}");
         pushed.into_iter().map(|(_, ports, _)| ports).collect()
     }
 
-    fn acks_after(&self, ack: Option<Duration>) {
-        self.with(|carried| carried.ack = ack);
+    fn set_ack_delay(&self, ack: Option<Duration>) {
+        self.with_log(|carried| carried.ack = ack);
     }
 }
 
@@ -171,7 +171,7 @@ impl NamingPusher for Pusher {
                 carried.pushed.push((clock::now(), ports(&bytes), stamp));
                 carried.ack
             };
-            tokio::time::sleep(ack.unwrap_or(5 * S)).await;
+            tokio::time::sleep(ack.unwrap_or(5 * SECOND)).await;
             carried.lock().expect("no panics").under_way.remove(&name);
             ack.is_some()
         }
@@ -185,7 +185,7 @@ impl NamingPusher for Pusher {
                 carried.asked += 1;
                 carried.lives
             };
-            tokio::time::sleep(MS).await;
+            tokio::time::sleep(MILLISECOND).await;
             lives
         }
     }
@@ -195,22 +195,28 @@ impl NamingPusher for Pusher {
 async fn subscriber_is_notified_only_of_changes() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    publisher.register(&service(), vec![at(1)]).expect("room");
-    let (subscriber, pusher) = world.served("s");
-    pusher.acks_after(Some(MS));
+    publisher
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
+    let (subscriber, pusher) = world.connect_served_client("s");
+    pusher.set_ack_delay(Some(MILLISECOND));
     let answer = subscriber.subscribe(&service(), Filter::default()).expect("room");
     assert_eq!(ports(&answer.into_bytes()), [1]);
-    tokio::time::sleep(S).await;
+    tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
-    publisher.register(&service(), vec![at(2)]).expect("room");
-    tokio::time::sleep(5 * MS).await;
+    publisher
+        .register(&service(), vec![instance_on_port(2)])
+        .expect("room");
+    tokio::time::sleep(5 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[2]], "at once");
-    publisher.register(&service(), vec![at(2)]).expect("room");
-    tokio::time::sleep(S).await;
+    publisher
+        .register(&service(), vec![instance_on_port(2)])
+        .expect("room");
+    tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "a redo changes nothing");
     subscriber.unsubscribe(&service());
-    publisher.leave();
-    tokio::time::sleep(S).await;
+    publisher.on_disconnect();
+    tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
     assert_eq!(world.ports(), [0; 0]);
 }
@@ -218,43 +224,52 @@ async fn subscriber_is_notified_only_of_changes() {
 #[tokio::test(start_paused = true)]
 async fn subscription_is_withheld_until_permitted() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
-    pusher.acks_after(Some(MS));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     let counts = |reviewed: PermissionReview| (reviewed.ended, reviewed.revived, reviewed.withheld);
-    assert_eq!(counts(subscriber.review(&mut |_| true)), (0, 0, 0));
-    assert_eq!(counts(subscriber.review(&mut |_| false)), (1, 0, 1));
+    assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 0, 0));
+    assert_eq!(counts(subscriber.recheck_permissions(&mut |_| false)), (1, 0, 1));
     assert_eq!(subscriber.subscription_count(), 0);
-    publisher.register(&service(), vec![at(1)]).expect("room");
-    tokio::time::sleep(S).await;
+    publisher
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
+    tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
-    assert_eq!(counts(subscriber.review(&mut |_| true)), (0, 1, 0));
-    tokio::time::sleep(S).await;
+    assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 1, 0));
+    tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[1]], "the present list");
-    publisher.register(&service(), vec![at(2)]).expect("room");
-    tokio::time::sleep(S).await;
+    publisher
+        .register(&service(), vec![instance_on_port(2)])
+        .expect("room");
+    tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[2]]);
 
     // A denied subscription is tracked, unless an unauthenticated client has too many.
     for number in 0..200 {
         let other = ServiceKey::new(&NamespaceId::default(), "g", &number.to_string());
-        subscriber.withhold(&other, Filter::default(), false);
+        subscriber.record_denied_subscription(&other, Filter::default(), false);
     }
-    assert_eq!(counts(subscriber.review(&mut |_| false)), (1, 0, 101));
+    assert_eq!(
+        counts(subscriber.recheck_permissions(&mut |_| false)),
+        (1, 0, 101)
+    );
     subscriber.unsubscribe(&service());
-    assert_eq!(counts(subscriber.review(&mut |_| true)), (0, 100, 0));
+    assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 100, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn push_waits_for_subscribe_response() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
-    pusher.acks_after(Some(MS));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    publisher.register(&service(), vec![at(1)]).expect("room");
-    tokio::time::sleep(POST_RESPONSE_DELAY - 2 * MS).await;
+    publisher
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
+    tokio::time::sleep(POST_RESPONSE_DELAY - 2 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
-    tokio::time::sleep(5 * MS).await;
+    tokio::time::sleep(5 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[1]]);
 }
 
@@ -262,19 +277,21 @@ async fn push_waits_for_subscribe_response() {
 async fn burst_is_coalesced_into_few_pushes() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    let subscribers: Vec<_> = (0..50).map(|number| world.served(&number.to_string())).collect();
+    let subscribers: Vec<_> = (0..50)
+        .map(|number| world.connect_served_client(&number.to_string()))
+        .collect();
     for (subscriber, pusher) in &subscribers {
-        pusher.acks_after(Some(MS));
+        pusher.set_ack_delay(Some(MILLISECOND));
         subscriber.subscribe(&service(), Filter::default()).expect("room");
     }
-    tokio::time::sleep(S).await;
+    tokio::time::sleep(SECOND).await;
     let mut set = Vec::new();
     for port in 1..=500 {
-        set.push(at(port));
+        set.push(instance_on_port(port));
         publisher.register(&service(), set.clone()).expect("room");
-        tokio::time::sleep(2 * MS).await;
+        tokio::time::sleep(2 * MILLISECOND).await;
     }
-    tokio::time::sleep(S).await;
+    tokio::time::sleep(SECOND).await;
     let all: Vec<u16> = (1..=500).collect();
     for (_, pusher) in &subscribers {
         let pushed = pusher.take();
@@ -288,30 +305,32 @@ async fn burst_is_coalesced_into_few_pushes() {
 async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    let (slow, slow_pusher) = world.served("slow");
-    let (fast, fast_pusher) = world.served("fast");
-    fast_pusher.acks_after(Some(MS));
+    let (slow, slow_pusher) = world.connect_served_client("slow");
+    let (fast, fast_pusher) = world.connect_served_client("fast");
+    fast_pusher.set_ack_delay(Some(MILLISECOND));
     for client in [&slow, &fast] {
         client.subscribe(&service(), Filter::default()).expect("room");
     }
-    tokio::time::sleep(S).await;
+    tokio::time::sleep(SECOND).await;
     for port in 1..=40 {
-        publisher.register(&service(), vec![at(port)]).expect("room");
-        tokio::time::sleep(500 * MS).await;
+        publisher
+            .register(&service(), vec![instance_on_port(port)])
+            .expect("room");
+        tokio::time::sleep(500 * MILLISECOND).await;
     }
     assert_eq!(fast_pusher.take().len(), 40);
     // Twenty seconds: each attempt waits five for the acknowledgement and then pauses for one.
     assert_eq!(slow_pusher.take(), [[1], [13], [25], [37]]);
-    slow_pusher.acks_after(Some(MS));
-    tokio::time::sleep(10 * S).await;
+    slow_pusher.set_ack_delay(Some(MILLISECOND));
+    tokio::time::sleep(10 * SECOND).await;
     assert_eq!(slow_pusher.take(), [[40]], "the present alone");
 }
 
 #[tokio::test(start_paused = true)]
 async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
-    pusher.acks_after(Some(20 * S));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    pusher.set_ack_delay(Some(20 * SECOND));
     for (kind, bytes, at_a_time) in [("large", 70_000, 1), ("small", 10, 5)] {
         let services = (0..5).map(|number| {
             let name = format!("{kind}{number}");
@@ -321,7 +340,7 @@ async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
         for service in &services {
             subscriber.subscribe(service, Filter::default()).expect("room");
         }
-        tokio::time::sleep(S).await;
+        tokio::time::sleep(SECOND).await;
         for service in &services {
             let instance = Instance {
                 metadata: [("m", &*"v".repeat(bytes))].into_iter().collect(),
@@ -331,19 +350,22 @@ async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
             publisher.register(service, instances).expect("room");
         }
         for round in 1..=5 / at_a_time {
-            tokio::time::sleep(S).await;
-            let pushed = pusher.with(|carried| (carried.pushed.len(), carried.under_way.len()));
+            tokio::time::sleep(SECOND).await;
+            let pushed = pusher.with_log(|carried| (carried.pushed.len(), carried.under_way.len()));
             assert_eq!(pushed, (round * at_a_time, at_a_time), "{kind}");
-            tokio::time::sleep(19 * S + MS).await;
+            tokio::time::sleep(19 * SECOND + MILLISECOND).await;
         }
-        pusher.with(|carried| carried.pushed.clear());
+        pusher.with_log(|carried| carried.pushed.clear());
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_pushed_before_registry_is_ready() {
     let world = TestNode::new().await;
-    world.client("p").register(&service(), vec![at(1)]).expect("room");
+    world
+        .client("p")
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
     // The watermark file, which records that this node has had instances, is written by another thread.
     let mark = storage::WatermarkFile::in_directory(world.folder.path());
     while mark
@@ -351,58 +373,65 @@ async fn nothing_is_pushed_before_registry_is_ready() {
         .expect("it can be read")
         .is_none_or(|mark| !mark.in_use)
     {
-        tokio::time::sleep(50 * MS).await;
+        tokio::time::sleep(50 * MILLISECOND).await;
     }
     world.running.abort();
-    let world = TestNode::begin(world.folder);
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
-    pusher.acks_after(Some(MS));
+    let world = TestNode::start_in_directory(world.folder);
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    publisher.register(&service(), vec![at(1)]).expect("room");
-    tokio::time::sleep(S).await;
-    assert!(!subscriber.registry_is_ready_for(&service()));
-    while !subscriber.registry_is_ready_for(&service()) {
+    publisher
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
+    tokio::time::sleep(SECOND).await;
+    assert!(!subscriber.is_service_loaded(&service()));
+    while !subscriber.is_service_loaded(&service()) {
         assert_eq!(pusher.take(), [[0; 0]; 0]);
-        tokio::time::sleep(MS).await;
+        tokio::time::sleep(MILLISECOND).await;
     }
-    tokio::time::sleep(2 * S).await;
+    tokio::time::sleep(2 * SECOND).await;
     assert_eq!(pusher.take(), [[1]]);
 }
 
 /// Another node, which has received all changes of this one, deregisters the instance.
-fn deregistered_elsewhere(world: &TestNode, node: u64) {
+fn deregister_on_other_node(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
     let mut other = Registry::new(origin, StampClock::new(1, 0));
     world.discovery.update(|registry, now_ms| {
         let (floor, all) = (Default::default(), usize::MAX);
-        let batch = registry.batch(floor, all).expect("everything");
-        other.apply(now_ms, batch).expect("the first");
-        other.deregister(now_ms, &service(), &at(1).0);
-        let batch = other.batch(floor, all).expect("everything");
-        registry.apply(now_ms, batch).expect("the first");
+        let batch = registry.change_batch(floor, all).expect("everything");
+        other.apply_batch(now_ms, batch).expect("the first");
+        other.deregister(now_ms, &service(), &instance_on_port(1).0);
+        let batch = other.change_batch(floor, all).expect("everything");
+        registry.apply_batch(now_ms, batch).expect("the first");
     });
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_live_clients_are_reregistered() {
     let world = TestNode::new().await;
-    let (publisher, pusher) = world.served("p");
-    publisher.register(&service(), vec![at(1)]).expect("room");
-    deregistered_elsewhere(&world, 2);
+    let (publisher, pusher) = world.connect_served_client("p");
+    publisher
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
+    deregister_on_other_node(&world, 2);
     assert_eq!(world.ports(), [0; 0]);
-    tokio::time::sleep(500 * MS).await;
-    assert_eq!((pusher.with(|carried| carried.asked), world.ports()), (1, vec![]));
-    pusher.with(|carried| carried.lives = true);
-    tokio::time::sleep(S).await;
+    tokio::time::sleep(500 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (1, vec![])
+    );
+    pusher.with_log(|carried| carried.lives = true);
+    tokio::time::sleep(SECOND).await;
+    assert_eq!(
+        (pusher.with_log(|carried| carried.asked), world.ports()),
         (2, vec![1])
     );
-    deregistered_elsewhere(&world, 3);
+    deregister_on_other_node(&world, 3);
     assert_eq!(world.ports(), [0; 0]);
-    tokio::time::sleep(10 * MS).await;
+    tokio::time::sleep(10 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.asked), world.ports()),
         (3, vec![1])
     );
 }
@@ -410,15 +439,15 @@ async fn only_live_clients_are_reregistered() {
 #[tokio::test(start_paused = true)]
 async fn owners_of_shared_instance_are_independent() {
     let world = TestNode::new().await;
-    let ((old, pusher), new) = (world.served("old"), world.client("new"));
-    pusher.with(|carried| carried.lives = true);
-    old.register(&service(), vec![at(1)]).expect("room");
-    new.register(&service(), vec![at(1)]).expect("room");
-    new.deregister(&service(), at(1).0);
+    let ((old, pusher), new) = (world.connect_served_client("old"), world.client("new"));
+    pusher.with_log(|carried| carried.lives = true);
+    old.register(&service(), vec![instance_on_port(1)]).expect("room");
+    new.register(&service(), vec![instance_on_port(1)]).expect("room");
+    new.deregister(&service(), instance_on_port(1).0);
     assert_eq!(world.ports(), [1], "not even for a moment");
-    tokio::time::sleep(10 * MS).await;
-    assert_eq!(pusher.with(|carried| carried.asked), 1, "it may be dead");
-    old.leave();
+    tokio::time::sleep(10 * MILLISECOND).await;
+    assert_eq!(pusher.with_log(|carried| carried.asked), 1, "it may be dead");
+    old.on_disconnect();
     assert_eq!(world.ports(), [0; 0]);
 }
 
@@ -426,9 +455,11 @@ async fn owners_of_shared_instance_are_independent() {
 async fn stopping_node_removes_no_instances() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    publisher.register(&service(), vec![at(1)]).expect("room");
+    publisher
+        .register(&service(), vec![instance_on_port(1)])
+        .expect("room");
     world.stopping.begin();
-    publisher.leave();
+    publisher.on_disconnect();
     assert_eq!(world.ports(), [1]);
 }
 
@@ -436,7 +467,7 @@ async fn stopping_node_removes_no_instances() {
 async fn exceeded_limits_are_reported_without_side_effects() {
     let world = TestNode::new().await;
     let client = world.client("c");
-    let many = |count: u16| (1..=count).map(at).collect::<Vec<_>>();
+    let many = |count: u16| (1..=count).map(instance_on_port).collect::<Vec<_>>();
     let too_many = client.register(&service(), many(10_001));
     assert!(matches!(too_many, Err(engine::error::Error::Invalid(_))));
     assert_eq!(world.ports(), [0; 0]);
@@ -458,7 +489,9 @@ async fn all_subscribers_converge_to_current_list() {
         };
         let world = TestNode::new().await;
         let publishers: Vec<_> = (0..3).map(|number| world.client(&format!("p{number}"))).collect();
-        let subscribers: Vec<_> = (0..3).map(|number| world.served(&format!("s{number}"))).collect();
+        let subscribers: Vec<_> = (0..3)
+            .map(|number| world.connect_served_client(&format!("s{number}")))
+            .collect();
         let mut known: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
         for _ in 0..200 {
             let who = next(3) as usize;
@@ -468,9 +501,11 @@ async fn all_subscribers_converge_to_current_list() {
                     let answer = client.subscribe(&service(), Filter::default()).expect("room");
                     known.insert(who, ports(&answer.into_bytes()));
                 }
-                1 => pusher.acks_after([None, Some(MS), Some(800 * MS)][next(3) as usize]),
+                1 => {
+                    pusher.set_ack_delay([None, Some(MILLISECOND), Some(800 * MILLISECOND)][next(3) as usize])
+                }
                 2 | 3 => {
-                    let set = (0..next(4)).map(|_| at(next(9) as u16)).collect();
+                    let set = (0..next(4)).map(|_| instance_on_port(next(9) as u16)).collect();
                     publishers[who].register(&service(), set).expect("room");
                 }
                 _ => tokio::time::sleep(Duration::from_millis(next(700))).await,
@@ -482,10 +517,10 @@ async fn all_subscribers_converge_to_current_list() {
             }
         }
         for (client, pusher) in &subscribers {
-            pusher.acks_after(Some(MS));
+            pusher.set_ack_delay(Some(MILLISECOND));
             assert!(client.subscription_count() <= 1);
         }
-        tokio::time::sleep(15 * S).await;
+        tokio::time::sleep(15 * SECOND).await;
         for (who, (client, pusher)) in subscribers.iter().enumerate() {
             let last = pusher.take().pop().or_else(|| known.get(&who).cloned());
             if client.subscription_count() == 1 {

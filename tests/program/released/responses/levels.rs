@@ -3,9 +3,9 @@
 use serde_json::{Map, Value, json};
 use support::process::Node;
 
-use super::parsed;
+use super::body_as_json;
 
-const LEVEL_3: [(&str, &str); 9] = [
+const FEATURE_LEVEL_3_REQUESTS: [(&str, &str); 9] = [
     ("syntax", "/v3/console/rnacos/syntax?namespaceId=team-a"),
     ("approvals", "/v3/console/rnacos/approvals?namespaceId=team-a"),
     ("proposals", "/v3/console/rnacos/proposals"),
@@ -20,7 +20,7 @@ const LEVEL_3: [(&str, &str); 9] = [
     ("skill", "/v3/admin/ai/skills?skillName=tidy-up"),
 ];
 
-const LEVEL_4: [(&str, &str); 4] = [
+const FEATURE_LEVEL_4_REQUESTS: [(&str, &str); 4] = [
     ("limits", "/v3/console/rnacos/limits"),
     ("namespaces", "/v3/console/rnacos/namespaces"),
     ("ended proposals", "/v3/console/rnacos/proposals?ended=true"),
@@ -31,16 +31,20 @@ const LEVEL_4: [(&str, &str); 4] = [
 ];
 
 /// Returns the responses that the administrator with `token` gets for those requests that were recorded.
-pub(super) fn answers(node: &Node, token: &str, stored: &Map<String, Value>) -> Map<String, Value> {
+pub(super) fn collect_responses(node: &Node, token: &str, stored: &Map<String, Value>) -> Map<String, Value> {
     let ask = |(name, target): (String, &str)| {
-        let answer = node.ask_as(token, "GET", &format!("/nacos{target}"));
+        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
         let body = match answer.status {
-            200 => parsed(&answer.body)["data"].take(),
+            200 => body_as_json(&answer.body)["data"].take(),
             _ => answer.body.into(),
         };
         (name, json!([answer.status, body]))
     };
-    let levels = [(3, &LEVEL_3[..]), (4, &LEVEL_4[..])].into_iter();
+    let levels = [
+        (3, &FEATURE_LEVEL_3_REQUESTS[..]),
+        (4, &FEATURE_LEVEL_4_REQUESTS[..]),
+    ]
+    .into_iter();
     let questions = levels.flat_map(|(level, questions)| {
         questions
             .iter()

@@ -3,14 +3,14 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{BodyExtractor, each, parsed, recorded_form, sorted, text};
+use super::{BodyExtractor, body_as_json, body_as_string, map_rows, recorded_form, sort_rows};
 use support::process::Node;
 
 /// Logs in and returns the token.
 pub(super) fn login(node: &Node, administrator: &Value) -> String {
     let word = |place: usize| administrator[place].as_str().expect("a name and a password");
     let target = login_target(word(0), word(1));
-    let answer = parsed(&node.ask("POST", &target).body);
+    let answer = body_as_json(&node.send_request("POST", &target).body);
     answer["accessToken"].as_str().expect("a token").to_owned()
 }
 
@@ -19,25 +19,29 @@ fn login_target(user: &str, password: &str) -> String {
 }
 
 /// Returns the responses for the administrator with `token` and for an application with `api_token`.
-pub(super) fn answers(node: &Node, token: &str, api_token: &Value) -> Map<String, Value> {
+pub(super) fn collect_responses(node: &Node, token: &str, api_token: &Value) -> Map<String, Value> {
     let mut answers = Map::new();
     let questions: [(&str, &str, BodyExtractor); 5] = [
         (
             "users",
             "/v1/auth/users?pageNo=1&pageSize=50&search=accurate",
-            |body| rows(body, &["username"]),
+            |body| page_rows(body, &["username"]),
         ),
         (
             "roles",
             "/v1/auth/roles?pageNo=1&pageSize=50&search=accurate",
-            |body| rows(body, &["username", "role"]),
+            |body| page_rows(body, &["username", "role"]),
         ),
         (
             "permissions",
             "/v1/auth/permissions?pageNo=1&pageSize=50&search=accurate",
-            |body| rows(body, &["role", "resource", "action"]),
+            |body| page_rows(body, &["role", "resource", "action"]),
         ),
-        ("encrypted", "/v1/cs/configs?dataId=cipher-aes-a&group=G", text),
+        (
+            "encrypted",
+            "/v1/cs/configs?dataId=cipher-aes-a&group=G",
+            body_as_string,
+        ),
         (
             "label",
             "/v3/admin/cs/config/gray?dataId=app-1.properties&groupName=DEFAULT_GROUP&namespaceId=public",
@@ -45,30 +49,30 @@ pub(super) fn answers(node: &Node, token: &str, api_token: &Value) -> Map<String
         ),
     ];
     for (name, target, keep) in questions {
-        let answer = node.ask_as(token, "GET", &format!("/nacos{target}"));
+        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
         answers.insert(name.into(), recorded_form(&answer, keep, "encrypted-data-key"));
     }
     for number in 0..3 {
         let target = login_target(&format!("user{number}"), &format!("Long-enough-{number}"));
-        let status = node.ask("POST", &target).status;
+        let status = node.send_request("POST", &target).status;
         answers.insert(format!("login {number}"), json!([status, null, null]));
     }
     let api_token = api_token.as_str().expect("a token");
     let readable = "/nacos/v1/cs/configs?tenant=team-a&dataId=app-1.properties&group=DEFAULT_GROUP";
-    let answer = node.ask_as(api_token, "GET", readable);
+    let answer = node.send_request_with_token(api_token, "GET", readable);
     answers.insert(
         "API token reads".into(),
-        recorded_form(&answer, text, "encrypted-data-key"),
+        recorded_form(&answer, body_as_string, "encrypted-data-key"),
     );
-    let limited = node.ask_as(api_token, "GET", "/nacos/v1/auth/users?pageNo=1&pageSize=50");
+    let limited = node.send_request_with_token(api_token, "GET", "/nacos/v1/auth/users?pageNo=1&pageSize=50");
     answers.insert("API token is limited".into(), json!([limited.status]));
     answers
 }
 
 /// The rows of a page, with these fields. A single field is not put into a list.
-fn rows(body: &str, fields: &[&str]) -> Value {
-    let page = parsed(body);
-    let mut rows = each(&page["pageItems"], |row| match fields {
+fn page_rows(body: &str, fields: &[&str]) -> Value {
+    let page = body_as_json(body);
+    let mut rows = map_rows(&page["pageItems"], |row| match fields {
         [field] => row[*field].clone(),
         fields => fields.iter().map(|field| row[*field].clone()).collect(),
     });
@@ -76,7 +80,7 @@ fn rows(body: &str, fields: &[&str]) -> Value {
         Value::Array(names) if fields.len() == 1 => {
             names.sort_by_key(|name| name.as_str().map(str::to_owned))
         }
-        _ => rows = sorted(rows),
+        _ => rows = sort_rows(rows),
     }
     rows
 }

@@ -9,12 +9,12 @@
 use std::time::Duration;
 
 /// Default timeout. The slowest test binary takes a fifth of this on two cores.
-const SECONDS_MAX: u64 = 1_200;
+const DEFAULT_TIMEOUT_SECS: u64 = 1_200;
 
 ctor::declarative::ctor! {
     #[ctor(unsafe)]
     fn start() {
-        let seconds = std::env::var("TEST_SECONDS_MAX").map_or(SECONDS_MAX, |seconds| {
+        let seconds = std::env::var("TEST_SECONDS_MAX").map_or(DEFAULT_TIMEOUT_SECS, |seconds| {
             seconds.parse().expect("TEST_SECONDS_MAX is a number of seconds")
         });
         if seconds > 0 {

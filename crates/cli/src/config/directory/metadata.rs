@@ -56,7 +56,7 @@ impl MetadataFile {
             kind: ConfigType::from_file_name(data_id),
             ..Attributes::default()
         };
-        let attributes = attributes.stored(data_id);
+        let attributes = attributes.to_stored_attributes(data_id);
         let before = self.configs.get(&path).map_or(&plain, |about| &about.attributes);
         let differences = client::Attributes::from(&attributes).differences(&before.into());
         if attributes == plain {

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use crate::config::unified_diff;
-use crate::output::{counted, field};
-use domain::model::date_time;
+use crate::output::{field, format_count};
+use domain::model::format_date_time;
 
 /// One revision of a proposal, as the server describes it.
 pub(super) struct Review {
@@ -20,37 +20,40 @@ impl Review {
 
     /// Renders the review. Most of the text comes from the author, so it is escaped: it cannot move the cursor or forge
     /// a line.
-    pub(super) fn text(&self) -> String {
+    pub(super) fn render(&self) -> String {
         let proposal = &self.proposal;
-        let (author, reason) = (line(proposal, "author"), line(proposal, "reason"));
+        let (author, reason) = (
+            escaped_field(proposal, "author"),
+            escaped_field(proposal, "reason"),
+        );
         let mut text = format!("{author}: {reason} (revision {})\n", self.revision());
         let has_ended = proposal["phase"].as_str().is_some_and(|phase| phase != "open");
         if has_ended {
-            text.push_str(&format!("status: {}\n", line(proposal, "phase")));
+            text.push_str(&format!("status: {}\n", escaped_field(proposal, "phase")));
         }
-        let notes = items(&proposal["warnings"])
+        let notes = array_items(&proposal["warnings"])
             .chain([&proposal["error"]])
             .filter_map(Value::as_str);
         for note in notes.filter(|note| !note.is_empty()) {
             text.push_str(&format!("warning: {}\n", escape(note)));
         }
         if let Some(at_ms) = proposal["schedule"]["atMs"].as_i64() {
-            let at = date_time(at_ms);
+            let at = format_date_time(at_ms);
             text.push_str(&format!(
                 "once approved, the proposal is published automatically at {at} UTC\n"
             ));
         }
         if proposal["rules"].is_object() {
-            text.push_str(&rules(proposal));
+            text.push_str(&render_rules(proposal));
         }
-        for (config, proposed) in items(&proposal["configs"]).zip(items(&self.texts)) {
-            text.push_str(&change(config, proposed, has_ended));
+        for (config, proposed) in array_items(&proposal["configs"]).zip(array_items(&self.texts)) {
+            text.push_str(&render_change(config, proposed, has_ended));
         }
-        for comment in items(&proposal["comments"]) {
+        for comment in array_items(&proposal["comments"]) {
             text.push_str(&format!(
                 "\n{}: {}\n",
-                line(comment, "user"),
-                line(comment, "text")
+                escaped_field(comment, "user"),
+                escaped_field(comment, "text")
             ));
         }
         text
@@ -58,10 +61,10 @@ impl Review {
 }
 
 /// Renders the change of one config or gray version.
-fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
-    let place = ["namespaceId", "groupName", "dataId"].map(|part| line(config, part));
+fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
+    let place = ["namespaceId", "groupName", "dataId"].map(|part| escaped_field(config, part));
     let mut text = format!("\n{}", place.join("/"));
-    let variant = line(config, "grayName");
+    let variant = escaped_field(config, "grayName");
     if !variant.is_empty() {
         text.push_str(&format!(", gray version {variant}"));
     }
@@ -74,7 +77,7 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     };
     let from = |before: &Value| escape_lines(&unified_diff(before.as_str().unwrap_or_default(), content));
     if proposed["syntaxError"].is_string() {
-        text.push_str(&format!("warning: {}\n", line(proposed, "syntaxError")));
+        text.push_str(&format!("warning: {}\n", escaped_field(proposed, "syntaxError")));
     }
     if has_ended && proposed["isOutdated"] == true {
         // The config has changed since the proposal was created, so the diff is against the content that the proposal
@@ -84,7 +87,7 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     if proposed["live"].is_null() {
         text.push_str("the config would be created\n");
     }
-    text.push_str(&attributes(proposed));
+    text.push_str(&render_attributes(proposed));
     text.push_str(&from(&proposed["live"]));
     if let Some(id) = proposed["earlier"]["id"].as_u64() {
         text.push_str(&format!(
@@ -95,44 +98,50 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     text
 }
 
-fn attributes(proposed: &Value) -> String {
+fn render_attributes(proposed: &Value) -> String {
     let Some(changes) = proposed["changedAttributes"].as_array() else {
         // Version 0.3 servers return only the new values.
         let (kind, others) = (&proposed["type"], &proposed["attributes"]);
         return escape(&format!("type: {kind}; all other attributes: {others}")) + "\n";
     };
     let lines = changes.iter().map(|change| {
-        let (live, proposed) = (line(change, "live"), line(change, "proposed"));
-        format!("{}: \"{live}\" -> \"{proposed}\"\n", line(change, "name"))
+        let (live, proposed) = (escaped_field(change, "live"), escaped_field(change, "proposed"));
+        format!(
+            "{}: \"{live}\" -> \"{proposed}\"\n",
+            escaped_field(change, "name")
+        )
     });
     lines.collect()
 }
 
 /// Renders the rules of a namespace before and after the proposed change.
-fn rules(proposal: &Value) -> String {
+fn render_rules(proposal: &Value) -> String {
     let wanted = &proposal["rules"];
-    let mut text = format!("\napproval rules for namespace {}\n", line(wanted, "namespaceId"));
+    let mut text = format!(
+        "\napproval rules for namespace {}\n",
+        escaped_field(wanted, "namespaceId")
+    );
     for (sign, rules) in [('-', &proposal["oldRules"]), ('+', &wanted["rules"])] {
-        if items(rules).next().is_none() {
+        if array_items(rules).next().is_none() {
             text.push_str(&format!("{sign}no approval required\n"));
         }
-        for rule in items(rules) {
-            let pattern = |name| Some(line(rule, name)).filter(|text| !text.is_empty());
+        for rule in array_items(rules) {
+            let pattern = |name| Some(escaped_field(rule, name)).filter(|text| !text.is_empty());
             let [group, data_id] = ["groupName", "dataId"].map(|name| pattern(name).unwrap_or("*".into()));
             text.push_str(&format!(
                 "{sign}{group}/{data_id}: {}\n",
-                counted(&rule["approvals"], "approval")
+                format_count(&rule["approvals"], "approval")
             ));
         }
     }
     text
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
+fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-fn line(value: &Value, name: &str) -> String {
+fn escaped_field(value: &Value, name: &str) -> String {
     escape(&field(value, name))
 }
 
@@ -177,7 +186,7 @@ mod tests {
                 "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),
             texts: json!([{"live": "", "content": "db: other\r+pool: 20\u{1b}[2K\u{202e}\r\n", "changedAttributes": []}]),
         };
-        let text = review.text();
+        let text = review.render();
         assert!(
             text.starts_with("rita: x\\n+pool: 20\\u{1b}[8m (revision 7)\n"),
             "{text}"
@@ -197,6 +206,6 @@ mod tests {
             texts: json!([]),
         };
         let end = "approval rules for namespace prod\n-*/*.yaml: 2 approvals\n+no approval required\n";
-        assert!(review.text().ends_with(end), "{}", review.text());
+        assert!(review.render().ends_with(end), "{}", review.render());
     }
 }

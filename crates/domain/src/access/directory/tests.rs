@@ -4,43 +4,45 @@ use super::*;
 use crate::access::resource::Kind;
 
 fn hash(text: &str) -> PasswordHash {
-    PasswordHash::stored(text)
+    PasswordHash::from_stored_hash(text)
 }
 
 /// Validates and applies an edit. Returns the number of changes.
-fn edit(directory: &mut Directory, index: u64, edit: Edit) -> Result<usize, DirectoryError> {
-    let changes = directory.decide(&edit, index)?;
+fn apply_edit(directory: &mut Directory, index: u64, edit: DirectoryEdit) -> Result<usize, DirectoryError> {
+    let changes = directory.compute_changes(&edit, index)?;
     let count = changes.len();
-    changes.into_iter().for_each(|change| directory.take(change));
+    changes
+        .into_iter()
+        .for_each(|change| directory.apply_change(change));
     Ok(count)
 }
 
-fn with_administrator() -> Directory {
+fn directory_with_administrator() -> Directory {
     let mut directory = Directory::default();
-    let begin = Edit::Begin {
+    let begin = DirectoryEdit::Begin {
         user: "nacos".into(),
         password: hash("x"),
     };
-    assert_eq!(edit(&mut directory, 1, begin), Ok(3));
+    assert_eq!(apply_edit(&mut directory, 1, begin), Ok(3));
     directory
 }
 
-fn create(user: &str) -> Edit {
-    Edit::CreateUser {
+fn create_user_edit(user: &str) -> DirectoryEdit {
+    DirectoryEdit::CreateUser {
         user: user.into(),
         password: hash("x"),
     }
 }
 
-fn bind(role: &str, user: &str) -> Edit {
-    Edit::Bind {
+fn bind_role_edit(role: &str, user: &str) -> DirectoryEdit {
+    DirectoryEdit::Bind {
         role: role.into(),
         user: user.into(),
     }
 }
 
-fn grant(role: &str, resource: &str, actions: Actions) -> Edit {
-    Edit::Grant {
+fn grant_permission_edit(role: &str, resource: &str, actions: Actions) -> DirectoryEdit {
+    DirectoryEdit::Grant {
         role: role.into(),
         resource: resource.into(),
         actions,
@@ -50,103 +52,136 @@ fn grant(role: &str, resource: &str, actions: Actions) -> Edit {
 
 #[test]
 fn first_administrator_is_created_only_once() {
-    let mut directory = with_administrator();
+    let mut directory = directory_with_administrator();
     assert!(directory.is_initialized() && directory.is_administrator("nacos"));
-    let again = Edit::Begin {
+    let again = DirectoryEdit::Begin {
         user: "other".into(),
         password: hash("x"),
     };
-    assert_eq!(edit(&mut directory, 2, again), Err(DirectoryError::Begun));
+    assert_eq!(apply_edit(&mut directory, 2, again), Err(DirectoryError::Begun));
 }
 
 #[test]
 fn last_administrator_cannot_be_removed() {
-    let mut directory = with_administrator();
+    let mut directory = directory_with_administrator();
     let last = Err(DirectoryError::LastAdministrator);
-    assert_eq!(edit(&mut directory, 2, Edit::DeleteUser("nacos".into())), last);
     assert_eq!(
-        edit(&mut directory, 2, Edit::DeleteRole(ADMINISTRATOR.into())),
+        apply_edit(&mut directory, 2, DirectoryEdit::DeleteUser("nacos".into())),
         last
     );
-    let unbind = Edit::Unbind {
-        role: ADMINISTRATOR.into(),
+    assert_eq!(
+        apply_edit(
+            &mut directory,
+            2,
+            DirectoryEdit::DeleteRole(ADMINISTRATOR_ROLE.into())
+        ),
+        last
+    );
+    let unbind = DirectoryEdit::Unbind {
+        role: ADMINISTRATOR_ROLE.into(),
         user: "nacos".into(),
     };
-    assert_eq!(edit(&mut directory, 2, unbind.clone()), last);
-    edit(&mut directory, 3, create("ann")).unwrap();
-    edit(&mut directory, 4, bind(ADMINISTRATOR, "ann")).unwrap();
-    assert_eq!(edit(&mut directory, 5, unbind), Ok(1));
-    assert_eq!(edit(&mut directory, 6, Edit::DeleteUser("ann".into())), last);
-    assert_eq!(edit(&mut directory, 7, Edit::DeleteUser("nacos".into())), Ok(1));
+    assert_eq!(apply_edit(&mut directory, 2, unbind.clone()), last);
+    apply_edit(&mut directory, 3, create_user_edit("ann")).unwrap();
+    apply_edit(&mut directory, 4, bind_role_edit(ADMINISTRATOR_ROLE, "ann")).unwrap();
+    assert_eq!(apply_edit(&mut directory, 5, unbind), Ok(1));
+    assert_eq!(
+        apply_edit(&mut directory, 6, DirectoryEdit::DeleteUser("ann".into())),
+        last
+    );
+    assert_eq!(
+        apply_edit(&mut directory, 7, DirectoryEdit::DeleteUser("nacos".into())),
+        Ok(1)
+    );
 }
 
 #[test]
 fn permission_applies_only_while_role_is_bound() {
-    let mut directory = with_administrator();
+    let mut directory = directory_with_administrator();
     let config = Resource {
         namespace: "dev",
         group: Some("g"),
         kind: Kind::Config,
         name: Some("a"),
     };
-    let may = |directory: &Directory, action| directory.permits(directory.roles_of("bob"), &config, action);
+    let may = |directory: &Directory, action| {
+        directory.permits_action(directory.user_roles("bob"), &config, action)
+    };
     assert_eq!(
-        edit(&mut directory, 2, grant("readers", "dev:*:*", Actions::Read)),
+        apply_edit(
+            &mut directory,
+            2,
+            grant_permission_edit("readers", "dev:*:*", Actions::Read)
+        ),
         Err(DirectoryError::NoRole)
     );
     assert_eq!(
-        edit(&mut directory, 2, bind("readers", "bob")),
+        apply_edit(&mut directory, 2, bind_role_edit("readers", "bob")),
         Err(DirectoryError::NoUser)
     );
-    edit(&mut directory, 2, create("bob")).unwrap();
-    edit(&mut directory, 3, bind("readers", "bob")).unwrap();
+    apply_edit(&mut directory, 2, create_user_edit("bob")).unwrap();
+    apply_edit(&mut directory, 3, bind_role_edit("readers", "bob")).unwrap();
     assert_eq!(
-        edit(&mut directory, 3, bind("readers", "bob")),
+        apply_edit(&mut directory, 3, bind_role_edit("readers", "bob")),
         Err(DirectoryError::Exists)
     );
     assert!(!may(&directory, Action::Read));
-    edit(&mut directory, 4, grant("readers", "dev:*:*", Actions::Read)).unwrap();
+    apply_edit(
+        &mut directory,
+        4,
+        grant_permission_edit("readers", "dev:*:*", Actions::Read),
+    )
+    .unwrap();
     assert!(may(&directory, Action::Read) && !may(&directory, Action::Write));
-    edit(
+    apply_edit(
         &mut directory,
         5,
-        grant("readers", "dev:g:config/a", Actions::Both),
+        grant_permission_edit("readers", "dev:g:config/a", Actions::Both),
     )
     .unwrap();
     assert!(may(&directory, Action::Write));
     // A role that is deleted and created again has none of its former permissions.
-    assert_eq!(edit(&mut directory, 6, Edit::DeleteRole("readers".into())), Ok(3));
-    edit(&mut directory, 7, bind("readers", "bob")).unwrap();
+    assert_eq!(
+        apply_edit(&mut directory, 6, DirectoryEdit::DeleteRole("readers".into())),
+        Ok(3)
+    );
+    apply_edit(&mut directory, 7, bind_role_edit("readers", "bob")).unwrap();
     assert!(!may(&directory, Action::Read));
-    edit(&mut directory, 8, grant("readers", ":*:*", Actions::Read)).unwrap();
+    apply_edit(
+        &mut directory,
+        8,
+        grant_permission_edit("readers", ":*:*", Actions::Read),
+    )
+    .unwrap();
     let public = Resource {
         namespace: "",
         ..config
     };
     assert!(
-        directory.permits(directory.roles_of("bob"), &public, Action::Read) && !may(&directory, Action::Read)
+        directory.permits_action(directory.user_roles("bob"), &public, Action::Read)
+            && !may(&directory, Action::Read)
     );
-    edit(&mut directory, 9, Edit::DeleteUser("bob".into())).unwrap();
-    assert!(!directory.permits(directory.roles_of("bob"), &public, Action::Read));
+    apply_edit(&mut directory, 9, DirectoryEdit::DeleteUser("bob".into())).unwrap();
+    assert!(!directory.permits_action(directory.user_roles("bob"), &public, Action::Read));
 }
 
 #[test]
 fn password_change_revokes_tokens_unless_kept() {
-    let mut directory = with_administrator();
-    edit(&mut directory, 5, create("bob")).unwrap();
-    let set = |keep_tokens| Edit::SetPassword {
+    let mut directory = directory_with_administrator();
+    apply_edit(&mut directory, 5, create_user_edit("bob")).unwrap();
+    let set = |keep_tokens| DirectoryEdit::SetPassword {
         user: "bob".into(),
         password: hash("y"),
         keep_tokens,
     };
-    edit(&mut directory, 7, set(true)).unwrap();
+    apply_edit(&mut directory, 7, set(true)).unwrap();
     assert_eq!(
         directory
             .user("bob")
             .map(|user| (user.created, user.tokens_since)),
         Some((5, 5))
     );
-    edit(&mut directory, 8, set(false)).unwrap();
+    apply_edit(&mut directory, 8, set(false)).unwrap();
     assert_eq!(
         directory
             .user("bob")
@@ -171,40 +206,40 @@ fn changes_rebuild_directory() {
         for index in 1..120 {
             let (user, role) = (
                 format!("u{}", next(4)),
-                ["a", "b", ADMINISTRATOR][next(3) as usize],
+                ["a", "b", ADMINISTRATOR_ROLE][next(3) as usize],
             );
             let wanted = match next(8) {
-                0 => Edit::Begin {
+                0 => DirectoryEdit::Begin {
                     user: user.into(),
                     password: hash("x"),
                 },
-                1 => create(&user),
-                2 => Edit::SetPassword {
+                1 => create_user_edit(&user),
+                2 => DirectoryEdit::SetPassword {
                     user: user.into(),
                     password: hash("z"),
                     keep_tokens: next(2) == 0,
                 },
-                3 => Edit::DeleteUser(user.into()),
-                4 => bind(role, &user),
-                5 => Edit::Unbind {
+                3 => DirectoryEdit::DeleteUser(user.into()),
+                4 => bind_role_edit(role, &user),
+                5 => DirectoryEdit::Unbind {
                     role: role.into(),
                     user: user.into(),
                 },
-                6 => Edit::DeleteRole(role.into()),
-                _ => grant(
+                6 => DirectoryEdit::DeleteRole(role.into()),
+                _ => grant_permission_edit(
                     role,
                     ["*:*:*", ":g:*"][next(2) as usize],
                     [Actions::Read, Actions::Both][next(2) as usize],
                 ),
             };
-            for change in directory.decide(&wanted, index).unwrap_or_default() {
-                directory.take(change.clone());
-                again.take(change);
+            for change in directory.compute_changes(&wanted, index).unwrap_or_default() {
+                directory.apply_change(change.clone());
+                again.apply_change(change);
             }
             assert_eq!(directory, again);
             let administrators = directory
                 .bindings()
-                .filter(|(role, _)| *role == ADMINISTRATOR)
+                .filter(|(role, _)| *role == ADMINISTRATOR_ROLE)
                 .count();
             assert!(
                 !directory.is_initialized() || administrators > 0,

@@ -1,25 +1,27 @@
 //! Tests of users with external accounts.
 
 use super::*;
-use crate::access::{ADMINISTRATOR, Actions, Edit};
+use crate::access::{ADMINISTRATOR_ROLE, Actions, DirectoryEdit};
 
-fn edit(directory: &mut Directory, index: u64, edit: &Edit) -> Result<usize, DirectoryError> {
-    let changes = directory.decide(edit, index)?;
+fn apply_edit(directory: &mut Directory, index: u64, edit: &DirectoryEdit) -> Result<usize, DirectoryError> {
+    let changes = directory.compute_changes(edit, index)?;
     let count = changes.len();
-    changes.into_iter().for_each(|change| directory.take(change));
+    changes
+        .into_iter()
+        .for_each(|change| directory.apply_change(change));
     Ok(count)
 }
 
-fn begin() -> Edit {
-    Edit::Begin {
+fn first_administrator_edit() -> DirectoryEdit {
+    DirectoryEdit::Begin {
         user: "nacos".into(),
-        password: PasswordHash::stored("x"),
+        password: PasswordHash::from_stored_hash("x"),
     }
 }
 
-fn with_administrator() -> Directory {
+fn directory_with_administrator() -> Directory {
     let mut directory = Directory::default();
-    edit(&mut directory, 1, &begin()).unwrap();
+    apply_edit(&mut directory, 1, &first_administrator_edit()).unwrap();
     directory
 }
 
@@ -31,8 +33,8 @@ fn account(id: &str) -> Account {
     }
 }
 
-fn login(user: &str, id: &str, roles: &[&str]) -> Edit {
-    Edit::CompanyLogin(ExternalLogin {
+fn login(user: &str, id: &str, roles: &[&str]) -> DirectoryEdit {
+    DirectoryEdit::CompanyLogin(ExternalLogin {
         user: user.into(),
         company: ExternalUser {
             account: account(id),
@@ -45,147 +47,159 @@ fn login(user: &str, id: &str, roles: &[&str]) -> Edit {
 }
 
 fn roles<'d>(directory: &'d Directory, user: &'d str) -> Vec<&'d str> {
-    directory.roles_of(user).collect()
+    directory.user_roles(user).collect()
 }
 
 #[test]
 fn login_keeps_user_and_replaces_mapped_roles() {
-    let mut directory = with_administrator();
-    assert_eq!(edit(&mut directory, 2, &login("ann", "1", &["shop"])), Ok(1));
+    let mut directory = directory_with_administrator();
+    assert_eq!(
+        apply_edit(&mut directory, 2, &login("ann", "1", &["shop"])),
+        Ok(1)
+    );
     assert_eq!(
         directory.user_of_account(LDAP, "1").map(AsRef::as_ref),
         Some("ann")
     );
-    assert_eq!(directory.source_of("ann").map(AsRef::as_ref), Some(LDAP));
-    assert_eq!(directory.source_of("nacos"), None);
+    assert_eq!(directory.login_source("ann").map(AsRef::as_ref), Some(LDAP));
+    assert_eq!(directory.login_source("nacos"), None);
     // A repeated login writes nothing, even if the account was renamed at the source.
-    assert_eq!(edit(&mut directory, 3, &login("anna", "1", &["shop"])), Ok(0));
     assert_eq!(
-        edit(&mut directory, 4, &login("anna", "1", &[ADMINISTRATOR])),
+        apply_edit(&mut directory, 3, &login("anna", "1", &["shop"])),
+        Ok(0)
+    );
+    assert_eq!(
+        apply_edit(&mut directory, 4, &login("anna", "1", &[ADMINISTRATOR_ROLE])),
         Ok(1)
     );
-    assert_eq!(roles(&directory, "ann"), [ADMINISTRATOR]);
-    assert!(directory.is_administrator("ann") && !directory.has_binding("ann", ADMINISTRATOR));
-    assert_eq!(edit(&mut directory, 5, &login("anna", "1", &[])), Ok(1));
+    assert_eq!(roles(&directory, "ann"), [ADMINISTRATOR_ROLE]);
+    assert!(directory.is_administrator("ann") && !directory.has_binding("ann", ADMINISTRATOR_ROLE));
+    assert_eq!(apply_edit(&mut directory, 5, &login("anna", "1", &[])), Ok(1));
     assert!(roles(&directory, "ann").is_empty());
-    assert_eq!(edit(&mut directory, 6, &Edit::DeleteUser("ann".into())), Ok(1));
+    assert_eq!(
+        apply_edit(&mut directory, 6, &DirectoryEdit::DeleteUser("ann".into())),
+        Ok(1)
+    );
     assert_eq!(directory.user_of_account(LDAP, "1"), None);
     assert!(directory.accounts.is_empty());
 }
 
 #[test]
 fn bound_and_mapped_roles_merge_without_duplicates() {
-    let mut directory = with_administrator();
-    edit(&mut directory, 2, &login("ann", "1", &["dev", "shop"])).unwrap();
-    let bind = |role: &str| Edit::Bind {
+    let mut directory = directory_with_administrator();
+    apply_edit(&mut directory, 2, &login("ann", "1", &["dev", "shop"])).unwrap();
+    let bind = |role: &str| DirectoryEdit::Bind {
         role: role.into(),
         user: "ann".into(),
     };
-    edit(&mut directory, 3, &bind("shop")).unwrap();
-    edit(&mut directory, 4, &bind("own")).unwrap();
+    apply_edit(&mut directory, 3, &bind("shop")).unwrap();
+    apply_edit(&mut directory, 4, &bind("own")).unwrap();
     assert_eq!(roles(&directory, "ann"), ["own", "shop", "dev"]);
-    edit(&mut directory, 5, &login("ann", "1", &[])).unwrap();
+    apply_edit(&mut directory, 5, &login("ann", "1", &[])).unwrap();
     assert_eq!(roles(&directory, "ann"), ["own", "shop"]);
 }
 
 #[test]
 fn account_cannot_take_existing_user_name() {
-    let mut directory = with_administrator();
+    let mut directory = directory_with_administrator();
     let taken = Err(DirectoryError::NameTaken);
-    assert_eq!(edit(&mut directory, 2, &login("nacos", "1", &[])), taken);
-    let create = Edit::CreateUser {
+    assert_eq!(apply_edit(&mut directory, 2, &login("nacos", "1", &[])), taken);
+    let create = DirectoryEdit::CreateUser {
         user: "Ann".into(),
-        password: PasswordHash::stored("x"),
+        password: PasswordHash::from_stored_hash("x"),
     };
-    edit(&mut directory, 3, &create).unwrap();
-    assert_eq!(edit(&mut directory, 4, &login("ann", "1", &[])), taken);
-    edit(&mut directory, 5, &login("bob", "2", &[])).unwrap();
-    assert_eq!(edit(&mut directory, 6, &login("bob", "3", &[])), taken);
+    apply_edit(&mut directory, 3, &create).unwrap();
+    assert_eq!(apply_edit(&mut directory, 4, &login("ann", "1", &[])), taken);
+    apply_edit(&mut directory, 5, &login("bob", "2", &[])).unwrap();
+    assert_eq!(apply_edit(&mut directory, 6, &login("bob", "3", &[])), taken);
 }
 
 #[test]
 fn first_and_last_administrator_need_local_password() {
     let mut directory = Directory::default();
-    let early = edit(&mut directory, 1, &login("ann", "1", &[ADMINISTRATOR]));
+    let early = apply_edit(&mut directory, 1, &login("ann", "1", &[ADMINISTRATOR_ROLE]));
     assert_eq!(early, Err(DirectoryError::NotBegun));
-    edit(&mut directory, 2, &begin()).unwrap();
-    edit(&mut directory, 3, &login("ann", "1", &[ADMINISTRATOR])).unwrap();
+    apply_edit(&mut directory, 2, &first_administrator_edit()).unwrap();
+    apply_edit(&mut directory, 3, &login("ann", "1", &[ADMINISTRATOR_ROLE])).unwrap();
     let last = Err(DirectoryError::LastAdministrator);
-    let link = Edit::Link {
+    let link = DirectoryEdit::Link {
         user: "nacos".into(),
         account: account("2"),
     };
-    let lock = Edit::LockUser {
+    let lock = DirectoryEdit::LockUser {
         user: "nacos".into(),
         locked: true,
     };
-    for refused in [&link, &lock, &Edit::DeleteUser("nacos".into())] {
-        assert_eq!(edit(&mut directory, 4, refused), last, "{refused:?}");
+    for refused in [&link, &lock, &DirectoryEdit::DeleteUser("nacos".into())] {
+        assert_eq!(apply_edit(&mut directory, 4, refused), last, "{refused:?}");
     }
-    let create = Edit::CreateUser {
+    let create = DirectoryEdit::CreateUser {
         user: "eve".into(),
-        password: PasswordHash::stored("x"),
+        password: PasswordHash::from_stored_hash("x"),
     };
-    edit(&mut directory, 5, &create).unwrap();
-    let bind = Edit::Bind {
-        role: ADMINISTRATOR.into(),
+    apply_edit(&mut directory, 5, &create).unwrap();
+    let bind = DirectoryEdit::Bind {
+        role: ADMINISTRATOR_ROLE.into(),
         user: "eve".into(),
     };
-    edit(&mut directory, 6, &bind).unwrap();
-    assert_eq!(edit(&mut directory, 7, &lock), Ok(1));
-    assert_eq!(edit(&mut directory, 8, &Edit::DeleteUser("eve".into())), last);
+    apply_edit(&mut directory, 6, &bind).unwrap();
+    assert_eq!(apply_edit(&mut directory, 7, &lock), Ok(1));
+    assert_eq!(
+        apply_edit(&mut directory, 8, &DirectoryEdit::DeleteUser("eve".into())),
+        last
+    );
 }
 
 #[test]
 fn password_and_external_account_are_exclusive() {
-    let mut directory = with_administrator();
-    let create = Edit::CreateUser {
+    let mut directory = directory_with_administrator();
+    let create = DirectoryEdit::CreateUser {
         user: "ann".into(),
-        password: PasswordHash::stored("x"),
+        password: PasswordHash::from_stored_hash("x"),
     };
-    edit(&mut directory, 2, &create).unwrap();
-    let link = Edit::Link {
+    apply_edit(&mut directory, 2, &create).unwrap();
+    let link = DirectoryEdit::Link {
         user: "ann".into(),
         account: account("1"),
     };
-    assert_eq!(edit(&mut directory, 3, &link), Ok(1));
+    assert_eq!(apply_edit(&mut directory, 3, &link), Ok(1));
     let user = directory.user("ann").unwrap();
     assert_eq!(
         (&user.password, user.tokens_since, user.created),
         (&PasswordHash::none(), 3, 2)
     );
-    assert_eq!(edit(&mut directory, 4, &link), Err(DirectoryError::Exists));
-    edit(&mut directory, 5, &login("other", "1", &["shop"])).unwrap();
+    assert_eq!(apply_edit(&mut directory, 4, &link), Err(DirectoryError::Exists));
+    apply_edit(&mut directory, 5, &login("other", "1", &["shop"])).unwrap();
     assert_eq!(roles(&directory, "ann"), ["shop"]);
 
-    let password = Edit::SetPassword {
+    let password = DirectoryEdit::SetPassword {
         user: "ann".into(),
-        password: PasswordHash::stored("y"),
+        password: PasswordHash::from_stored_hash("y"),
         keep_tokens: true,
     };
-    edit(&mut directory, 6, &password).unwrap();
+    apply_edit(&mut directory, 6, &password).unwrap();
     let user = directory.user("ann").unwrap();
     assert!(user.company.is_none() && roles(&directory, "ann").is_empty());
     assert_eq!(user.tokens_since, 6, "the tokens had the roles of the account");
     assert_eq!(
-        edit(&mut directory, 7, &login("ann", "1", &[])),
+        apply_edit(&mut directory, 7, &login("ann", "1", &[])),
         Err(DirectoryError::NameTaken)
     );
 }
 
 #[test]
 fn locked_user_loses_tokens_and_cannot_log_in() {
-    let mut directory = with_administrator();
-    edit(&mut directory, 2, &login("ann", "1", &[])).unwrap();
-    let lock = |locked| Edit::LockUser {
+    let mut directory = directory_with_administrator();
+    apply_edit(&mut directory, 2, &login("ann", "1", &[])).unwrap();
+    let lock = |locked| DirectoryEdit::LockUser {
         user: "ann".into(),
         locked,
     };
-    assert_eq!(edit(&mut directory, 3, &lock(true)), Ok(1));
-    assert_eq!(edit(&mut directory, 4, &lock(true)), Ok(0));
-    let again = edit(&mut directory, 5, &login("ann", "1", &["shop"]));
+    assert_eq!(apply_edit(&mut directory, 3, &lock(true)), Ok(1));
+    assert_eq!(apply_edit(&mut directory, 4, &lock(true)), Ok(0));
+    let again = apply_edit(&mut directory, 5, &login("ann", "1", &["shop"]));
     assert_eq!(again, Err(DirectoryError::Locked));
-    edit(&mut directory, 6, &lock(false)).unwrap();
+    apply_edit(&mut directory, 6, &lock(false)).unwrap();
     let user = directory.user("ann").unwrap();
     assert_eq!(
         (user.locked, user.tokens_since),
@@ -196,16 +210,16 @@ fn locked_user_loses_tokens_and_cannot_log_in() {
 
 #[test]
 fn mapped_role_accepts_permissions_without_members() {
-    let mut directory = with_administrator();
-    let grant = |is_mapped| Edit::Grant {
+    let mut directory = directory_with_administrator();
+    let grant = |is_mapped| DirectoryEdit::Grant {
         role: "shop".into(),
         resource: "public:*:*".into(),
         actions: Actions::Read,
         is_mapped,
     };
     assert_eq!(
-        edit(&mut directory, 2, &grant(false)),
+        apply_edit(&mut directory, 2, &grant(false)),
         Err(DirectoryError::NoRole)
     );
-    assert_eq!(edit(&mut directory, 2, &grant(true)), Ok(1));
+    assert_eq!(apply_edit(&mut directory, 2, &grant(true)), Ok(1));
 }

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use super::{SHARED_FIELDS, Summary};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
-use crate::ai::{list, text, utc};
+use crate::ai::{array_field, format_utc_timestamp, string_field};
 
-const FIELD: &str = "hiddenVersions";
+const HIDDEN_VERSIONS_FIELD: &str = "hiddenVersions";
 
 /// A state transition of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl Summary {
     /// The version that follows the highest one.
     pub fn next_version(&self) -> String {
         let greatest = self
-            .states()
+            .version_states()
             .filter_map(|(version, _)| Version::parse_short(version))
             .max();
         greatest
@@ -57,7 +57,7 @@ impl Summary {
     pub fn add_draft(&mut self, id: &str, name: &str, version: &str, now_ms: i64) {
         self.0.insert("id".to_owned(), id.into());
         self.0.insert("name".to_owned(), name.into());
-        self.hide(version, State::Draft, now_ms);
+        self.hide_version(version, State::Draft, now_ms);
     }
 
     /// State of a version; `None` if there is no such version.
@@ -65,33 +65,35 @@ impl Summary {
         if self.versions().any(|found| found == version) {
             return Some(State::Online);
         }
-        let mut hidden = self.hidden();
+        let mut hidden = self.hidden_versions();
         hidden
             .find(|(found, _)| *found == version)
             .map(|(_, state)| state)
     }
 
     /// The versions hidden from clients, with their states.
-    pub fn hidden(&self) -> impl Iterator<Item = (&str, State)> {
-        let all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
+    pub fn hidden_versions(&self) -> impl Iterator<Item = (&str, State)> {
+        let all = array_field(&self.0, HIDDEN_VERSIONS_FIELD)
+            .iter()
+            .filter_map(Value::as_object);
         all.filter_map(|one| {
-            let state = match text(one, "status")? {
+            let state = match string_field(one, "status")? {
                 "draft" => State::Draft,
                 _ => State::Offline,
             };
-            Some((text(one, "version")?, state))
+            Some((string_field(one, "version")?, state))
         })
     }
 
     /// All versions with their states, hidden versions first.
-    pub fn states(&self) -> impl Iterator<Item = (&str, State)> {
+    pub fn version_states(&self) -> impl Iterator<Item = (&str, State)> {
         let published = self.versions().map(|version| (version, State::Online));
-        self.hidden().chain(published)
+        self.hidden_versions().chain(published)
     }
 
     /// The draft, if there is one.
     pub fn draft(&self) -> Option<&str> {
-        let mut hidden = self.hidden();
+        let mut hidden = self.hidden_versions();
         hidden
             .find(|(_, state)| *state == State::Draft)
             .map(|(version, _)| version)
@@ -99,33 +101,43 @@ impl Summary {
 
     /// The time at which a hidden version entered its current state.
     pub fn hidden_since(&self, version: &str) -> Option<&str> {
-        let mut all = list(&self.0, FIELD).iter().filter_map(Value::as_object);
-        let found = all.find(|one| text(one, "version") == Some(version))?;
-        text(found, "release_date")
+        let mut all = array_field(&self.0, HIDDEN_VERSIONS_FIELD)
+            .iter()
+            .filter_map(Value::as_object);
+        let found = all.find(|one| string_field(one, "version") == Some(version))?;
+        string_field(found, "release_date")
     }
 
     /// Adds a hidden version, or hides a published one.
-    pub fn hide(&mut self, version: &str, state: State, now_ms: i64) {
+    pub fn hide_version(&mut self, version: &str, state: State, now_ms: i64) {
         self.remove_hidden(version);
-        if !self.remove(version) {
+        if !self.remove_version(version) {
             self.0
                 .retain(|name, _| name == "name" || !SHARED_FIELDS.contains(&name.as_str()));
         }
-        let hidden = json!({"version": version, "status": state.as_str(), "release_date": utc(now_ms)});
-        match self.0.get_mut(FIELD).and_then(Value::as_array_mut) {
+        let hidden = json!({"version": version, "status": state.as_str(), "release_date": format_utc_timestamp(now_ms)});
+        match self
+            .0
+            .get_mut(HIDDEN_VERSIONS_FIELD)
+            .and_then(Value::as_array_mut)
+        {
             Some(all) => all.push(hidden),
-            None => drop(self.0.insert(FIELD.to_owned(), json!([hidden]))),
+            None => drop(self.0.insert(HIDDEN_VERSIONS_FIELD.to_owned(), json!([hidden]))),
         }
     }
 
     /// Removes a hidden version; does nothing for others.
     pub fn remove_hidden(&mut self, version: &str) {
-        let Some(all) = self.0.get_mut(FIELD).and_then(Value::as_array_mut) else {
+        let Some(all) = self
+            .0
+            .get_mut(HIDDEN_VERSIONS_FIELD)
+            .and_then(Value::as_array_mut)
+        else {
             return;
         };
         all.retain(|one| one.get("version").is_none_or(|found| found != version));
         if all.is_empty() {
-            self.0.remove(FIELD);
+            self.0.remove(HIDDEN_VERSIONS_FIELD);
         }
     }
 }
@@ -165,19 +177,19 @@ mod tests {
                 .cloned()
                 .unwrap_or_default(),
         );
-        summary.hide("1.0.0", State::Draft, 0);
+        summary.hide_version("1.0.0", State::Draft, 0);
         assert_eq!((summary.draft(), summary.latest()), (Some("1.0.0"), None));
         assert_eq!((summary.name(), summary.versions().count()), ("weather", 0));
-        summary.release("7", &server("1.0.0"), false, 0);
+        summary.release_version("7", &server("1.0.0"), false, 0);
         assert_eq!((summary.draft(), summary.latest()), (None, Some("1.0.0")));
         assert_eq!(summary.state("1.0.0"), Some(State::Online));
-        summary.release("7", &server("1.1.0"), true, 0);
-        summary.hide("1.1.0", State::Offline, 0);
-        let states: Vec<_> = summary.states().collect();
+        summary.release_version("7", &server("1.1.0"), true, 0);
+        summary.hide_version("1.1.0", State::Offline, 0);
+        let states: Vec<_> = summary.version_states().collect();
         assert_eq!(states, [("1.1.0", State::Offline), ("1.0.0", State::Online)]);
         assert_eq!(summary.latest(), Some("1.0.0"));
         assert_eq!(summary.state("1.1.0"), Some(State::Offline));
-        summary.hide("1.0.0", State::Offline, 0);
+        summary.hide_version("1.0.0", State::Offline, 0);
         assert_eq!(summary.latest(), None);
         assert!(
             !summary.0.contains_key("frontProtocol"),

@@ -6,32 +6,42 @@
 
 use serde_json::Value;
 
-use super::{ENDPOINTS, SERVERS, ServiceRef, new_id, references, server_name_from_service};
-use crate::ai::{Object, text};
+use super::{
+    MCP_ENDPOINT_GROUP, MCP_SERVER_GROUP, ServiceRef, derive_server_id, server_name_from_service,
+    service_references,
+};
+use crate::ai::{Object, string_field};
 use crate::model::NamespaceId;
 
-const NAMESPACE: &str = "namespaceId";
+const NAMESPACE_FIELD: &str = "namespaceId";
 
 /// Rewrites the content of a config for a copy in the namespace `to`; `None` if no change is needed. `from` is the
 /// source namespace, if known.
-pub fn moved(group: &str, content: &str, from: Option<&NamespaceId>, to: &NamespaceId) -> Option<String> {
-    if group != SERVERS {
+pub fn relocate_config_content(
+    group: &str,
+    content: &str,
+    from: Option<&NamespaceId>,
+    to: &NamespaceId,
+) -> Option<String> {
+    if group != MCP_SERVER_GROUP {
         return None;
     }
     let mut server: Object = serde_json::from_str(content).ok()?;
-    move_to(&mut server, from, to).then(|| Value::Object(server).to_string())
+    relocate_specification(&mut server, from, to).then(|| Value::Object(server).to_string())
 }
 
-/// Like [`moved`], for a specification. Returns whether it was modified.
-pub fn move_to(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
+/// Like [`relocate_config_content`], for a specification. Returns whether it was modified.
+pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
     let mut own: Vec<_> = own_namespace(server).into_iter().chain(from.cloned()).collect();
     own.retain(|namespace| namespace != to);
-    if own.is_empty() || references(server).is_empty() {
+    if own.is_empty() || service_references(server).is_empty() {
         return false;
     }
     for reference in references_mut(server) {
-        if text(reference, NAMESPACE).is_some_and(|named| own.contains(&NamespaceId::new(named))) {
-            reference.insert(NAMESPACE.to_owned(), to.as_public_str().into());
+        if string_field(reference, NAMESPACE_FIELD)
+            .is_some_and(|named| own.contains(&NamespaceId::new(named)))
+        {
+            reference.insert(NAMESPACE_FIELD.to_owned(), to.as_public_str().into());
         }
     }
     set_own_namespace(server, to);
@@ -40,25 +50,25 @@ pub fn move_to(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId
 
 /// Records the namespace of a version that refers to services.
 pub fn set_own_namespace(server: &mut Object, namespace: &NamespaceId) {
-    if !references(server).is_empty() {
-        server.insert(NAMESPACE.to_owned(), namespace.as_public_str().into());
+    if !service_references(server).is_empty() {
+        server.insert(NAMESPACE_FIELD.to_owned(), namespace.as_public_str().into());
     }
 }
 
 /// The namespace for which the references of a version were written.
 fn own_namespace(server: &Object) -> Option<NamespaceId> {
-    if let Some(named) = text(server, NAMESPACE) {
+    if let Some(named) = string_field(server, NAMESPACE_FIELD) {
         return Some(NamespaceId::new(named));
     }
-    let name = text(server, "name")?;
+    let name = string_field(server, "name")?;
     let is_own = |service: &ServiceRef| {
         // Nacos 3.0 names the service after the server alone.
         let is_named =
             service.service == name || server_name_from_service(&service.service).as_deref() == Some(name);
-        let id = new_id(NamespaceId::new(&service.namespace).as_str(), name);
-        (service.group == ENDPOINTS && is_named) || text(server, "id") == Some(&id)
+        let id = derive_server_id(NamespaceId::new(&service.namespace).as_str(), name);
+        (service.group == MCP_ENDPOINT_GROUP && is_named) || string_field(server, "id") == Some(&id)
     };
-    let own = references(server).into_iter().find(is_own)?;
+    let own = service_references(server).into_iter().find(is_own)?;
     Some(NamespaceId::new(&own.namespace))
 }
 
@@ -95,15 +105,20 @@ mod tests {
         }})
     }
 
-    fn copy(server: &Value, from: Option<&str>, to: &str) -> Option<Value> {
+    fn relocate_server(server: &Value, from: Option<&str>, to: &str) -> Option<Value> {
         let from = from.map(NamespaceId::new);
-        let text = moved(SERVERS, &server.to_string(), from.as_ref(), &NamespaceId::new(to))?;
+        let text = relocate_config_content(
+            MCP_SERVER_GROUP,
+            &server.to_string(),
+            from.as_ref(),
+            &NamespaceId::new(to),
+        )?;
         serde_json::from_str(&text).ok()
     }
 
     fn namespaces(server: Option<Value>) -> Vec<String> {
         let server = server.expect("it has moved");
-        let all = references(server.as_object().expect("an object"));
+        let all = service_references(server.as_object().expect("an object"));
         all.into_iter().map(|service| service.namespace).collect()
     }
 
@@ -112,28 +127,38 @@ mod tests {
         let plain = server("g", "stock-app");
         let [mut named, mut by_id] = [plain.clone(), plain.clone()];
         named["namespaceId"] = "test".into();
-        by_id["id"] = new_id("test", "stock").into();
+        by_id["id"] = derive_server_id("test", "stock").into();
         for (server, from) in [
             (&named, None),
             (&by_id, None),
             (&plain, Some("test")),
-            (&server(ENDPOINTS, "stock::1.0"), None),
-            (&server(ENDPOINTS, "stock"), None),
+            (&server(MCP_ENDPOINT_GROUP, "stock::1.0"), None),
+            (&server(MCP_ENDPOINT_GROUP, "stock"), None),
         ] {
-            assert_eq!(namespaces(copy(server, from, "prod")), ["prod", "prod", "shared"]);
-            assert_eq!(copy(server, from, "test"), None, "{server}");
+            assert_eq!(
+                namespaces(relocate_server(server, from, "prod")),
+                ["prod", "prod", "shared"]
+            );
+            assert_eq!(relocate_server(server, from, "test"), None, "{server}");
         }
-        assert_eq!(copy(&plain, None, "prod"), None, "nothing tells its namespace");
+        assert_eq!(
+            relocate_server(&plain, None, "prod"),
+            None,
+            "nothing tells its namespace"
+        );
         let (text, to) = (named.to_string(), NamespaceId::new("prod"));
-        assert_eq!(moved("DEFAULT_GROUP", &text, None, &to), None);
+        assert_eq!(relocate_config_content("DEFAULT_GROUP", &text, None, &to), None);
     }
 
     #[test]
     fn repeated_copy_keeps_explicit_reference() {
-        let first = copy(&server("g", "stock-app"), Some("test"), "").expect("it has moved");
-        assert_eq!(namespaces(copy(&first, None, "prod")), ["prod", "prod", "shared"]);
-        let mut chosen = server(ENDPOINTS, "stock::1.0");
+        let first = relocate_server(&server("g", "stock-app"), Some("test"), "").expect("it has moved");
+        assert_eq!(
+            namespaces(relocate_server(&first, None, "prod")),
+            ["prod", "prod", "shared"]
+        );
+        let mut chosen = server(MCP_ENDPOINT_GROUP, "stock::1.0");
         chosen["namespaceId"] = "prod".into();
-        assert_eq!(copy(&chosen, None, "prod"), None);
+        assert_eq!(relocate_server(&chosen, None, "prod"), None);
     }
 }

@@ -3,10 +3,11 @@
 use serde_json::{Value, json};
 
 use super::{
-    Address, COMPUTED_FIELDS, ENDPOINTS, ServiceRef, encode_server_name, is_local, move_to, resources_id,
-    server_name_from_service, set_own_namespace, set_service_ref, tools_id, version_of,
+    Address, COMPUTED_FIELDS, MCP_ENDPOINT_GROUP, ServiceRef, encode_server_name, is_local,
+    relocate_specification, resources_data_id, server_name_from_service, set_own_namespace, set_service_ref,
+    specification_version, tools_data_id,
 };
-use crate::ai::{Object, text, utc, without_nulls};
+use crate::ai::{Object, format_utc_timestamp, string_field, without_nulls};
 use crate::model::{NamespaceId, validate};
 
 /// Field with the direct address for which the registry creates a service. It is stored so that the service can be
@@ -31,7 +32,7 @@ pub enum InvalidEndpointSpec {
 pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
-        group: ENDPOINTS.to_owned(),
+        group: MCP_ENDPOINT_GROUP.to_owned(),
         service: format!("{}::{version}", encode_server_name(name)),
         protocol: None,
     }
@@ -47,29 +48,33 @@ fn address(data: &Object) -> Option<Address> {
         Value::String(port) => port.trim().parse().ok()?,
         port => u16::try_from(port.as_u64()?).ok()?,
     };
-    Some((text(data, "address")?.to_owned(), port))
+    Some((string_field(data, "address")?.to_owned(), port))
 }
 
 /// Adds to a client's specification the reference to the service that contains its addresses.
 ///
 /// # Errors
 /// See [`InvalidEndpointSpec`].
-pub fn with_service(
+pub fn add_service_reference(
     given: &Object,
     endpoint: Option<&Object>,
     namespace: &NamespaceId,
 ) -> Result<Object, InvalidEndpointSpec> {
     let mut server = without_nulls(given.clone());
     // Clients read a server, modify it and send the entire object back, possibly to another namespace.
-    if text(&server, "namespaceId").is_some() {
-        move_to(&mut server, None, namespace);
+    if string_field(&server, "namespaceId").is_some() {
+        relocate_specification(&mut server, None, namespace);
     }
     server.retain(|name, _| !COMPUTED_FIELDS.contains(&name.as_str()));
     let mut direct = direct_address(&server);
     server.remove(DIRECT_ENDPOINT_FIELD);
     if !is_local(&server) {
-        let name = text(&server, "name").unwrap_or_default();
-        let made = generated_service(namespace, name, version_of(&server).unwrap_or_default());
+        let name = string_field(&server, "name").unwrap_or_default();
+        let made = generated_service(
+            namespace,
+            name,
+            specification_version(&server).unwrap_or_default(),
+        );
         let sent_back = server.get("remoteServerConfig");
         let sent_back = sent_back.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
         let with_protocol = |protocol| ServiceRef {
@@ -114,7 +119,10 @@ enum Endpoint {
 
 fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
     let data = endpoint.get("data");
-    match text(endpoint, "type").map(str::to_ascii_uppercase).as_deref() {
+    match string_field(endpoint, "type")
+        .map(str::to_ascii_uppercase)
+        .as_deref()
+    {
         Some("REF") => data
             .and_then(ServiceRef::read)
             .map(Endpoint::Service)
@@ -123,7 +131,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
             let data = data
                 .and_then(Value::as_object)
                 .ok_or(InvalidEndpointSpec::Address)?;
-            let protocol = text(data, "transportProtocol").map(str::to_owned);
+            let protocol = string_field(data, "transportProtocol").map(str::to_owned);
             Ok(Endpoint::Direct(
                 address(data).ok_or(InvalidEndpointSpec::Address)?,
                 protocol,
@@ -134,15 +142,26 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
 }
 
 /// Adds the ID, the timestamp, and the references to its tools and resources to a specification.
-pub fn complete(server: &mut Object, id: &str, has_tools: bool, has_resources: bool, now_ms: i64) {
-    let version = version_of(server).unwrap_or_default().to_owned();
+pub fn add_generated_fields(
+    server: &mut Object,
+    id: &str,
+    has_tools: bool,
+    has_resources: bool,
+    now_ms: i64,
+) {
+    let version = specification_version(server).unwrap_or_default().to_owned();
     let parts = [
-        ("toolsDescriptionRef", has_tools, "TOOL", tools_id(id, &version)),
+        (
+            "toolsDescriptionRef",
+            has_tools,
+            "TOOL",
+            tools_data_id(id, &version),
+        ),
         (
             "resourceDescriptionRef",
             has_resources,
             "RESOURCE",
-            resources_id(id, &version),
+            resources_data_id(id, &version),
         ),
     ];
     let mut capabilities = Vec::new();
@@ -153,18 +172,18 @@ pub fn complete(server: &mut Object, id: &str, has_tools: bool, has_resources: b
             capabilities.push(Value::from(capability));
         }
     }
-    let detail = json!({"version": version, "release_date": utc(now_ms)});
+    let detail = json!({"version": version, "release_date": format_utc_timestamp(now_ms)});
     server.insert("capabilities".to_owned(), capabilities.into());
     server.insert("id".to_owned(), id.into());
     server.insert("version".to_owned(), version.into());
     server.insert("versionDetail".to_owned(), detail);
-    server.entry(super::ENABLED).or_insert(true.into());
+    server.entry(super::ENABLED_FIELD).or_insert(true.into());
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ai::mcp::service_of;
+    use crate::ai::mcp::backend_service_ref;
 
     fn object(value: &Value) -> Object {
         value.as_object().cloned().expect("an object")
@@ -175,23 +194,26 @@ mod tests {
         let (test, prod) = (NamespaceId::new("test"), NamespaceId::new("prod"));
         let given = object(&json!({"name": "pay", "version": "1"}));
         let direct = object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
-        let mut stored = with_service(&given, Some(&direct), &test).expect("it is complete");
+        let mut stored = add_service_reference(&given, Some(&direct), &test).expect("it is complete");
         stored.insert("version".to_owned(), "2".into());
-        let copy = with_service(&stored, None, &prod).expect("it is complete");
-        assert_eq!(service_of(&copy), Some(generated_service(&prod, "pay", "2")));
+        let copy = add_service_reference(&stored, None, &prod).expect("it is complete");
+        assert_eq!(
+            backend_service_ref(&copy),
+            Some(generated_service(&prod, "pay", "2"))
+        );
         assert_eq!(direct_address(&copy), Some(("10.0.0.1".to_owned(), 80)));
 
         let other =
             json!({"type": "REF", "data": {"namespaceId": "test", "groupName": "g", "serviceName": "s"}});
-        let referring = with_service(&copy, Some(&object(&other)), &prod).expect("it is complete");
+        let referring = add_service_reference(&copy, Some(&object(&other)), &prod).expect("it is complete");
         assert_eq!(direct_address(&referring), None);
         assert_eq!(
-            service_of(&referring).map(|it| it.namespace).as_deref(),
+            backend_service_ref(&referring).map(|it| it.namespace).as_deref(),
             Some("test")
         );
         let no_port = object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
         assert_eq!(
-            with_service(&given, Some(&no_port), &test),
+            add_service_reference(&given, Some(&no_port), &test),
             Err(InvalidEndpointSpec::Address)
         );
     }

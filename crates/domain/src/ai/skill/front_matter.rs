@@ -35,7 +35,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
     }
     let main = main.trim_start_matches('\u{feff}');
     let main = main.replace("\r\n", "\n").replace('\r', "\n");
-    let (yaml, _) = split(&main).ok_or(InvalidSkill::NoBlock)?;
+    let (yaml, _) = split_front_matter(&main).ok_or(InvalidSkill::NoBlock)?;
     let mut fields = Fields::new();
     if !read_yaml(yaml, 2, "", &mut fields) {
         read_entries(yaml, 2, "", &mut fields)?;
@@ -44,7 +44,7 @@ pub(super) fn read(main: &[u8]) -> Result<Fields, InvalidSkill> {
 }
 
 /// Splits the file into the block and the remainder, which starts at the second `---` line.
-fn split(main: &str) -> Option<(&str, &str)> {
+fn split_front_matter(main: &str) -> Option<(&str, &str)> {
     let (first, rest) = main.split_once('\n')?;
     if first.trim_start_matches('\u{feff}').trim_end() != "---" {
         return None;
@@ -62,7 +62,7 @@ fn split(main: &str) -> Option<(&str, &str)> {
 /// Whether two files differ at most in the `version:` line of the block. Nacos and rnacos 0.3 write that line.
 pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
-        let (yaml, rest) = split(std::str::from_utf8(main).ok()?)?;
+        let (yaml, rest) = split_front_matter(std::str::from_utf8(main).ok()?)?;
         let lines = yaml.lines().filter(|line| !line.starts_with("version:"));
         Some((lines.collect(), rest))
     }
@@ -100,7 +100,7 @@ fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -
             [Some(Some(outer)), Some(Some(key))] if outer == "metadata" => format!("{prefix}{outer}.{key}"),
             _ => String::new(),
         };
-        add(
+        add_field(
             &mut found,
             &name,
             &text,
@@ -142,12 +142,12 @@ fn read_entries(
         }
         let parts = [value].into_iter().chain(rest.lines());
         let parts: Vec<_> = parts.filter(|part| !is_filler(part)).map(str::trim).collect();
-        add(fields, &format!("{prefix}{}", key.trim()), &parts.join(" "), line);
+        add_field(fields, &format!("{prefix}{}", key.trim()), &parts.join(" "), line);
     }
     Ok(())
 }
 
-fn add(fields: &mut Fields, name: &str, text: &str, line: usize) {
+fn add_field(fields: &mut Fields, name: &str, text: &str, line: usize) {
     let text = text.trim();
     if let Some(name) = KNOWN_FIELDS.into_iter().find(|wanted| *wanted == name)
         && !text.is_empty()

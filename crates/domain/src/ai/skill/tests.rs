@@ -2,9 +2,9 @@
 
 use super::*;
 
-const SKILL: &str = "---\nname: pdf-forms\ndescription: >\n  Fills in forms.\nversion: 1.0\nmetadata:\n  name: other\n---\n# PDF\n";
+const SAMPLE_SKILL_MD: &str = "---\nname: pdf-forms\ndescription: >\n  Fills in forms.\nversion: 1.0\nmetadata:\n  name: other\n---\n# PDF\n";
 
-fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
+fn build_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let options = SimpleFileOptions::default();
     for (path, content) in files {
@@ -16,8 +16,8 @@ fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
 
 #[test]
 fn skill_round_trips_through_zip() {
-    let packed = zipped(&[
-        ("pdf-forms/SKILL.md", SKILL.as_bytes()),
+    let packed = build_zip(&[
+        ("pdf-forms/SKILL.md", SAMPLE_SKILL_MD.as_bytes()),
         ("pdf-forms/references/guide.md", b"guide"),
         ("pdf-forms/scripts/a/b.bin", &[0xff, 0]),
         ("__MACOSX/pdf-forms/._SKILL.md", b"x"),
@@ -48,25 +48,28 @@ fn skill_round_trips_through_zip() {
             "pdf-forms/scripts/a/b.bin"
         ]
     );
-    assert_eq!(files["pdf-forms/SKILL.md"].content, SKILL.as_bytes());
-    let card = skill.card();
+    assert_eq!(files["pdf-forms/SKILL.md"].content, SAMPLE_SKILL_MD.as_bytes());
+    let card = skill.to_card_json();
     assert_eq!(card["resource"]["references::guide.md"]["content"], "guide");
     let card = card.as_object().expect("an object");
     assert_eq!(Skill::from_card(card).expect("a skill").files.len(), 3);
 }
 
-fn of_main(main: impl Into<Vec<u8>>) -> Result<Skill, InvalidSkill> {
-    Skill::from_files(Files::from([(MAIN.to_owned(), File::plain(main))]))
+fn skill_from_markdown(main: impl Into<Vec<u8>>) -> Result<Skill, InvalidSkill> {
+    Skill::from_files(Files::from([(
+        SKILL_MD_FILE_NAME.to_owned(),
+        File::non_executable(main),
+    )]))
 }
 
 #[test]
 fn every_upload_entry_is_imported_or_reported() {
-    let other = SKILL.replace("pdf-forms", "xlsx");
-    let files = unpack(&zipped(&[
-        ("all/one/SKILL.md", SKILL.as_bytes()),
+    let other = SAMPLE_SKILL_MD.replace("pdf-forms", "xlsx");
+    let files = unpack(&build_zip(&[
+        ("all/one/SKILL.md", SAMPLE_SKILL_MD.as_bytes()),
         ("all/one/examples/SKILL.md", b"a part of the skill around it"),
         ("all/office/two/SKILL.md", other.as_bytes()),
-        ("all/same/SKILL.md", SKILL.as_bytes()),
+        ("all/same/SKILL.md", SAMPLE_SKILL_MD.as_bytes()),
         ("all/three/readme.md", b"x"),
         ("LICENSE", b"x"),
     ]));
@@ -84,7 +87,10 @@ fn every_upload_entry_is_imported_or_reported() {
     let failed: Vec<_> = failed.iter().map(|(path, _)| path).collect();
     assert_eq!(failed, ["LICENSE", "all/three", "all/same"]);
 
-    let at_top = unpack(&zipped(&[(MAIN, SKILL.as_bytes()), ("scripts/run", b"x")]));
+    let at_top = unpack(&build_zip(&[
+        (SKILL_MD_FILE_NAME, SAMPLE_SKILL_MD.as_bytes()),
+        ("scripts/run", b"x"),
+    ]));
     let (skills, failed) = Skill::all_from_files(at_top.expect("files"));
     assert_eq!((skills[0].files.len(), failed), (2, vec![]));
 }
@@ -106,14 +112,14 @@ fn front_matter_parsing_is_lenient() {
             main.replace('\n', "\r"),
             main,
         ] {
-            let skill = of_main(main.clone()).expect(&main);
+            let skill = skill_from_markdown(main.clone()).expect(&main);
             assert_eq!(
                 (&*skill.name, &*skill.description),
                 ("a", "Use when: asked"),
                 "{main}"
             );
             assert_eq!(skill.version, Ok(Version::parse("2.1.0")), "{main}");
-            assert_eq!(Skill::from_packed(&skill.pack().expect("a file")), Ok(skill));
+            assert_eq!(Skill::from_zip(&skill.pack().expect("a file")), Ok(skill));
         }
     }
 }
@@ -121,8 +127,8 @@ fn front_matter_parsing_is_lenient() {
 #[test]
 fn comparison_ignores_inserted_version_line() {
     let main = "---\r\nname: a\r\ndescription: b\r\n---\r\nversion: 1\r\n";
-    let skill = of_main(main).expect("a skill");
-    let like = |main: String| skill.has_same_contents_and_modes(&of_main(main).expect("a skill"));
+    let skill = skill_from_markdown(main).expect("a skill");
+    let like = |main: String| skill.has_same_contents_and_modes(&skill_from_markdown(main).expect("a skill"));
     assert!(like(main.replace("b\r\n", "b\r\nversion: 0.0.1\n")));
     assert!(!like(main.replace("version: 1", "version: 2")));
     let mut script = skill.clone();
@@ -137,7 +143,7 @@ fn comparison_ignores_inserted_version_line() {
 fn platform_specific_file_names_are_decoded() {
     let read = |name: &[u8]| {
         let blank = "X".repeat(name.len());
-        let mut packed = zipped(&[(&blank, b"x")]);
+        let mut packed = build_zip(&[(&blank, b"x")]);
         while let Some(at) = packed
             .windows(name.len())
             .position(|bytes| bytes == blank.as_bytes())
@@ -164,7 +170,7 @@ fn platform_specific_file_names_are_decoded() {
 
 #[test]
 fn error_names_missing_skill_md_field() {
-    for (main, said) in [
+    for (main, output) in [
         (&b"# PDF"[..], "line 1: the file must begin"),
         (b"---\nname: a\n", "line 1: the file must begin"),
         (b"---\ndescription: a\n---\n", "no name"),
@@ -184,11 +190,11 @@ fn error_names_missing_skill_md_field() {
             "line 4: version",
         ),
     ] {
-        let refused = of_main(main)
+        let refused = skill_from_markdown(main)
             .and_then(|skill| skill.version)
-            .expect_err(said)
+            .expect_err(output)
             .to_string();
-        assert!(refused.contains(said), "{refused}");
+        assert!(refused.contains(output), "{refused}");
     }
     for name in ["", "a--b", "-a", "a-", "a_b", &"a".repeat(65)] {
         assert!(check_name(name).is_err(), "{name}");
@@ -209,7 +215,7 @@ fn path_traversal_and_links_are_rejected() {
         "a\nb",
         &"a".repeat(600),
     ] {
-        let refused = unpack(&zipped(&[(path, b"x")]));
+        let refused = unpack(&build_zip(&[(path, b"x")]));
         assert!(
             matches!(refused, Err(InvalidSkill::Path(_))),
             "{path}: {refused:?}"
@@ -235,10 +241,10 @@ fn large_uploads_are_rejected() {
     let many: Vec<_> = many.iter().map(|name| (name.as_str(), &b""[..])).collect();
     let some = &many[..FILES_MAX + 1];
     for packed in [
-        zipped(&bomb),
-        zipped(&many),
-        zipped(some),
-        vec![0; PACKED_MAX + 1],
+        build_zip(&bomb),
+        build_zip(&many),
+        build_zip(some),
+        vec![0; ZIP_BYTES_MAX + 1],
     ] {
         assert_eq!(unpack(&packed), Err(InvalidSkill::TooLarge));
     }

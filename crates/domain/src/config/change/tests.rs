@@ -18,25 +18,25 @@ fn authorship(now_ms: i64) -> Authorship {
     }
 }
 
-fn numbers(number: u64) -> ChangeIds {
+fn change_ids(number: u64) -> ChangeIds {
     ChangeIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
 }
 
-fn publish_of(content: &str, now_ms: i64) -> Publish {
+fn publish_request(content: &str, now_ms: i64) -> Publish {
     Publish::new(key(), content.to_owned(), authorship(now_ms))
 }
 
-fn formal_after(edit: Edit) -> EntryWithAuthor {
+fn resulting_stable_version(edit: ConfigChangeResult) -> EntryWithAuthor {
     match edit.after {
         VersionsAfter::Formal(detail) => *detail,
         other => panic!("{other:?}"),
     }
 }
 
-fn grays_after(edit: &Edit) -> GrayVersions {
+fn resulting_gray_versions(edit: &ConfigChangeResult) -> GrayVersions {
     match &edit.after {
         VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => all.clone(),
         other => panic!("{other:?}"),
@@ -55,7 +55,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         schema: Some("s".into()),
         encrypted_data_key: "k".into(),
         kind: ConfigType::Yaml,
-        ..publish_of("one", 1)
+        ..publish_request("one", 1)
     };
     let edit = publish(
         VersionsBefore {
@@ -64,22 +64,22 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
             keeps_all: true,
         },
         &first,
-        numbers(7),
+        change_ids(7),
     )
     .expect("inserts");
     assert_eq!(
         (edit.history.operation, &edit.history.content[..]),
         (Operation::Insert, &b"one"[..])
     );
-    let inserted = formal_after(edit);
+    let inserted = resulting_stable_version(edit);
 
-    let second = publish_of("two", 2);
+    let second = publish_request("two", 2);
     let before = VersionsBefore {
         formal: Some(&inserted.entry),
         grays: &none,
         keeps_all: true,
     };
-    let edit = publish(before, &second, numbers(8)).expect("updates");
+    let edit = publish(before, &second, change_ids(8)).expect("updates");
     assert!(edit.noticeable);
     // The row contains the previous content and the author of the change.
     assert_eq!(
@@ -94,7 +94,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         ),
         (ConfigType::Yaml, "u2", 2)
     );
-    let updated = formal_after(edit);
+    let updated = resulting_stable_version(edit);
     assert_eq!(
         (
             updated.entry.id,
@@ -114,61 +114,65 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     let third = Publish {
         app_name: Some(String::new()),
         tags: Some(vec![]),
-        ..publish_of("two", 3)
+        ..publish_request("two", 3)
     };
     let before = VersionsBefore {
         formal: Some(&updated.entry),
         grays: &none,
         keeps_all: true,
     };
-    let edit = publish(before, &third, numbers(9)).expect("updates");
+    let edit = publish(before, &third, change_ids(9)).expect("updates");
     assert!(!edit.noticeable, "the content is the same");
-    assert_eq!(*formal_after(edit).entry.attributes, Attributes::default());
+    assert_eq!(
+        *resulting_stable_version(edit).entry.attributes,
+        Attributes::default()
+    );
 }
 
 #[test]
 fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
     let none = GrayVersions::default();
     let cas = |md5: Md5| Publish {
-        expectation: Expectation::Md5(md5),
-        ..publish_of("new", 1)
+        expectation: PublishPrecondition::Md5(md5),
+        ..publish_request("new", 1)
     };
     let absent = VersionsBefore {
         formal: None,
         grays: &none,
         keeps_all: true,
     };
-    let inserted = formal_after(publish(absent, &cas(Md5::of(b"any")), numbers(1)).expect("inserts"));
+    let inserted =
+        resulting_stable_version(publish(absent, &cas(Md5::of(b"any")), change_ids(1)).expect("inserts"));
     let present = VersionsBefore {
         formal: Some(&inserted.entry),
         grays: &none,
         keeps_all: true,
     };
     assert_eq!(
-        publish(present, &cas(Md5::of(b"any")), numbers(2)),
+        publish(present, &cas(Md5::of(b"any")), change_ids(2)),
         Err(PublishRejection::CasMismatch)
     );
-    assert!(publish(present, &cas(Md5::of(b"new")), numbers(2)).is_ok());
+    assert!(publish(present, &cas(Md5::of(b"new")), change_ids(2)).is_ok());
     // The expected MD5 is compared with the gray version, not with the stable version.
     let beta = Publish {
         variant: VersionSelector::beta("10.0.0.1"),
         ..cas(Md5::of(b"any"))
     };
-    assert!(publish(present, &beta, numbers(3)).is_ok());
+    assert!(publish(present, &beta, change_ids(3)).is_ok());
 }
 
 #[test]
 fn removal_records_content_and_ignores_missing_config() {
     let none = GrayVersions::default();
-    let inserted = formal_after(
+    let inserted = resulting_stable_version(
         publish(
             VersionsBefore {
                 formal: None,
                 grays: &none,
                 keeps_all: true,
             },
-            &publish_of("one", 1),
-            numbers(1),
+            &publish_request("one", 1),
+            change_ids(1),
         )
         .expect("inserts"),
     );
@@ -184,7 +188,7 @@ fn removal_records_content_and_ignores_missing_config() {
             keeps_all: true,
         },
         &removal,
-        numbers(2),
+        change_ids(2),
     )
     .expect("removes");
     assert_eq!(edit.after, VersionsAfter::NoFormal);
@@ -200,7 +204,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 keeps_all: true,
             },
             &removal,
-            numbers(3)
+            change_ids(3)
         ),
         None
     );
@@ -216,7 +220,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 keeps_all: true,
             },
             &gray,
-            numbers(3)
+            change_ids(3)
         ),
         None
     );
@@ -231,7 +235,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
     {
         let one = Publish {
             variant,
-            ..publish_of(&format!("v{number}"), 1)
+            ..publish_request(&format!("v{number}"), 1)
         };
         let edit = publish(
             VersionsBefore {
@@ -240,12 +244,12 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                 keeps_all: true,
             },
             &one,
-            numbers(number as u64),
+            change_ids(number as u64),
         )
         .expect("publishes");
         assert!(edit.noticeable);
         assert_eq!(edit.history.variant, one.variant);
-        grays = grays_after(&edit);
+        grays = resulting_gray_versions(&edit);
     }
     let client = super::super::Client {
         ip: "10.0.0.1",
@@ -257,7 +261,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
     // A changed rule is visible to clients even if the content stays the same.
     let moved = Publish {
         variant: VersionSelector::beta("10.0.0.2"),
-        ..publish_of("v1", 2)
+        ..publish_request("v1", 2)
     };
     let edit = publish(
         VersionsBefore {
@@ -266,7 +270,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
             keeps_all: true,
         },
         &moved,
-        numbers(5),
+        change_ids(5),
     )
     .expect("publishes");
     assert!(edit.noticeable);
@@ -279,9 +283,9 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
     for number in grays.as_slice().len()..GRAY_VERSIONS_MAX {
         let one = Publish {
             variant: VersionSelector::tag(&format!("n{number}")),
-            ..publish_of("x", 3)
+            ..publish_request("x", 3)
         };
-        grays = grays_after(
+        grays = resulting_gray_versions(
             &publish(
                 VersionsBefore {
                     formal: None,
@@ -289,14 +293,14 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                     keeps_all: true,
                 },
                 &one,
-                numbers(9),
+                change_ids(9),
             )
             .expect("publishes"),
         );
     }
     let eleventh = Publish {
         variant: VersionSelector::tag("one-more"),
-        ..publish_of("x", 3)
+        ..publish_request("x", 3)
     };
     let before = VersionsBefore {
         formal: None,
@@ -304,12 +308,12 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         keeps_all: true,
     };
     assert_eq!(
-        publish(before, &eleventh, numbers(9)),
+        publish(before, &eleventh, change_ids(9)),
         Err(PublishRejection::Gray(GrayError::TooMany))
     );
     let known = Publish {
         variant: VersionSelector::tag("n5"),
-        ..publish_of("y", 3)
+        ..publish_request("y", 3)
     };
-    assert!(publish(before, &known, numbers(9)).is_ok());
+    assert!(publish(before, &known, change_ids(9)).is_ok());
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use crate::naming::bugs::{Bug, is_bug_enabled};
 use crate::naming::{BucketPage, Origin, RecordKey, Registry, Revision};
 
-use super::{Distro, VERIFY_MS};
-use crate::distro::GRACE_MS;
+use super::{Distro, VERIFY_INTERVAL_MS};
+use crate::distro::GRACE_PERIOD_MS;
 use crate::distro::message::{Message, OriginDigest};
 
 /// Maximum number of buckets per request. One page of each fits into the peer's queue.
@@ -14,7 +14,7 @@ const BUCKETS_PER_REQUEST: usize = 16;
 
 /// Buckets of one origin that are being fetched from a peer.
 #[derive(Debug)]
-pub(super) struct Pull {
+pub(super) struct BucketFetch {
     /// Buckets not yet requested.
     to_ask: BTreeSet<usize>,
     /// Buckets already requested.
@@ -56,7 +56,7 @@ impl Distro {
             absent_ms,
         } in others
         {
-            let ours = registry.floor_of(origin);
+            let ours = registry.complete_revision(origin);
             let compare = if Some(origin) == peer.origin {
                 peer.load_to.get_or_insert(known);
                 // If the revisions differ, changes are still in flight and a digest mismatch is expected.
@@ -70,7 +70,7 @@ impl Distro {
                 // A connected origin is the better source of its own records. Of two nodes that know the same revision,
                 // only one fetches from the other. The exception is a record received ahead of its batch, which only
                 // one of them may have; an extra request is then harmless.
-                let has_early_record = newest > known || registry.newest_of(origin) > ours;
+                let has_early_record = newest > known || registry.newest_origin_revision(origin) > ours;
                 let gives_way = from < me || has_early_record;
                 !living.contains(&origin) && (known > ours || (known == ours && gives_way))
             };
@@ -78,8 +78,8 @@ impl Distro {
             if !compare || peer.pulls.contains_key(&origin) {
                 continue;
             }
-            let digest = registry.digest_of(origin).cloned().unwrap_or_default();
-            let pull = Pull {
+            let digest = registry.origin_digest(origin).cloned().unwrap_or_default();
+            let pull = BucketFetch {
                 to_ask: digest.mismatched_buckets(&sums).into_iter().collect(),
                 asked: BTreeSet::new(),
                 rest: Vec::new(),
@@ -119,7 +119,7 @@ impl Distro {
             // The most recent contact of any node counts. Two reports are ignored, because they contain no real
             // contact: those of a node about its own earlier runs, and those of a node that only retries to drop the
             // last records.
-            let is_hearing = origin.node != from && absent_ms < GRACE_MS - VERIFY_MS;
+            let is_hearing = origin.node != from && absent_ms < GRACE_PERIOD_MS - VERIFY_INTERVAL_MS;
             let heard_ms = self.heard_ms.get_mut(&origin).filter(|_| is_hearing);
             if let Some(heard_ms) = heard_ms {
                 *heard_ms = since.max(*heard_ms);
@@ -153,7 +153,7 @@ impl Distro {
                 if Some(*origin) == peer.origin {
                     messages.push(Message::Known {
                         origin: *origin,
-                        known: registry.floor_of(*origin),
+                        known: registry.complete_revision(*origin),
                         go_on: true,
                     });
                 }
@@ -188,8 +188,8 @@ impl Distro {
         if !pull.asked.remove(&number) {
             return;
         }
-        let rest = bucket.next_after().cloned();
-        match registry.replace(now_ms, bucket) {
+        let rest = bucket.next_page_cursor().cloned();
+        match registry.apply_bucket_page(now_ms, bucket) {
             Ok(()) => {
                 pull.through = pull.through.min(through);
                 pull.rest.extend(rest.map(|after| (number, after)));

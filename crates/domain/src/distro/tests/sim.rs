@@ -22,13 +22,15 @@ use crate::naming::{
     Revision, Stamp, StampClock,
 };
 
-use crate::distro::{CLOCK_START_MS, Distro, Message, OutgoingMessage, REDO_MS, responsible};
+use crate::distro::{
+    CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, Message, OutgoingMessage, responsible_member,
+};
 
 const NODES: u64 = 3;
 const SERVICES: u64 = 6;
 const STEP_MS: u64 = 100;
 /// How far the logical clock for instance lists of a restarted node starts ahead of its previous run, in milliseconds.
-const RESERVED_MS: u64 = 60_000;
+const CLOCK_RESERVATION_MS: u64 = 60_000;
 /// Faults and client changes are injected until this time.
 const FAULT_PHASE_MS: u64 = 120_000;
 /// Time after which all nodes must agree.
@@ -71,7 +73,7 @@ struct Client {
     deregistered: Option<(u64, u64)>,
 }
 
-struct World {
+struct DistroSimulation {
     seed: u64,
     random: StdRng,
     now_ms: u64,
@@ -103,27 +105,27 @@ fn service(place: u64) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", &format!("service-{place}"))
 }
 
-fn pair(a: u64, b: u64) -> (u64, u64) {
+fn ordered_node_pair(a: u64, b: u64) -> (u64, u64) {
     (a.min(b), a.max(b))
 }
 
 /// The persistent state of a node.
 #[derive(Clone, Copy, Default)]
-struct Mark {
+struct PersistedClockState {
     /// Reserved upper bound, far above all list stamps (logical timestamps) that the node has issued.
     reserved: u64,
     /// How far the operation clock is ahead of the wall clock, in milliseconds.
     ahead_ms: u64,
 }
 
-fn wall(now_ms: u64, skew_ms: u64) -> u64 {
+fn wall_clock_ms(now_ms: u64, skew_ms: u64) -> u64 {
     1_000_000_000 + now_ms + skew_ms
 }
 
 /// Creates a freshly started node.
-fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Mark) -> Node {
+fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
     let me = Origin { node: id, boot };
-    let wall_ms = wall(now_ms, skew_ms);
+    let wall_ms = wall_clock_ms(now_ms, skew_ms);
     let clocks = Clocks {
         lists: StampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
         records: StampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
@@ -144,18 +146,18 @@ fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: Mark) -> Node {
 impl Node {
     /// Whether the node serves reads.
     fn serves_reads(&self, now_ms: u64) -> bool {
-        self.up && !self.distro.is_loading() && !self.distro.awaits_clients(now_ms)
+        self.up && !self.distro.is_loading() && !self.distro.is_waiting_for_clients(now_ms)
     }
 }
 
-impl World {
-    fn new(seed: u64) -> World {
+impl DistroSimulation {
+    fn new(seed: u64) -> DistroSimulation {
         let mut random = StdRng::seed_from_u64(seed);
         let nodes = (1..=NODES).map(|id| {
             let skew_ms = random.random_range(0..20_000);
-            (id, node(id, 1, 0, skew_ms, Mark::default()))
+            (id, node(id, 1, 0, skew_ms, PersistedClockState::default()))
         });
-        World {
+        DistroSimulation {
             seed,
             nodes: nodes.collect(),
             random,
@@ -177,7 +179,7 @@ impl World {
 
     fn run(mut self) {
         if self.seed % 8 == 7 {
-            return self.run_late();
+            return self.run_late_client_scenario();
         }
         while self.now_ms < FAULT_PHASE_MS {
             self.inject_faults();
@@ -185,7 +187,7 @@ impl World {
             self.assert_no_live_instance_missing();
             self.assert_no_deregistered_instance_returns();
         }
-        self.heal();
+        self.heal_faults();
         let end = self.now_ms + CONVERGENCE_MS;
         while self.now_ms < end {
             self.step();
@@ -194,7 +196,7 @@ impl World {
         self.assert_current_stamps_are_highest();
         // A change may be in flight at any moment, but none takes a second.
         let end = self.now_ms + 1_000;
-        while !self.copies_match_origins() {
+        while !self.replicas_match_origins() {
             assert!(
                 self.now_ms < end,
                 "seed {}: copies differ from what they copy",
@@ -211,26 +213,26 @@ impl World {
         }
     }
 
-    fn alive(&self) -> usize {
+    fn live_client_count(&self) -> usize {
         self.clients.iter().filter(|client| client.alive).count()
     }
 
     /// The current time on a node.
-    fn clock(&self, id: u64) -> u64 {
+    fn node_time_ms(&self, id: u64) -> u64 {
         CLOCK_START_MS + self.now_ms - self.nodes[&id].started_ms
     }
 
-    fn chance(&mut self, per_mille: u32) -> bool {
+    fn random_chance(&mut self, per_mille: u32) -> bool {
         self.random.random_range(0..1_000) < per_mille
     }
 
     /// Injects faults, and adds and removes clients.
     fn inject_faults(&mut self) {
-        if self.alive() < self.clients_max && self.clients.len() < 60 && self.chance(80) {
+        if self.live_client_count() < self.clients_max && self.clients.len() < 60 && self.random_chance(80) {
             self.new_client();
         }
         for place in 0..self.clients.len() {
-            if self.clients[place].alive && self.chance(1) {
+            if self.clients[place].alive && self.random_chance(1) {
                 let fate = self.random.random_range(0..5);
                 let at = self.clients[place].endpoint.clone();
                 self.trace(|| {
@@ -240,35 +242,35 @@ impl World {
                     )
                 });
                 match fate {
-                    0 => self.die(place),
+                    0 => self.kill_client(place),
                     1 => self.deregister(place),
                     3 => self.switch_connection(place),
-                    4 => self.sleep(place),
+                    4 => self.suspend_heartbeats(place),
                     _ => self.drop_connection(place),
                 }
             }
         }
         let id = self.random.random_range(1..=NODES);
-        if self.chance(3) && self.nodes.values().filter(|node| node.up).count() == NODES as usize {
-            let all = self.chance(200);
-            let wiped = self.chance(200);
+        if self.random_chance(3) && self.nodes.values().filter(|node| node.up).count() == NODES as usize {
+            let all = self.random_chance(200);
+            let wiped = self.random_chance(200);
             for other in (1..=NODES).filter(|other| all || *other == id) {
                 self.crash(other, wiped && other == id);
             }
         }
-        if self.chance(10) {
+        if self.random_chance(10) {
             self.restart();
         }
         let other = id % NODES + 1;
-        if self.chance(6) {
+        if self.random_chance(6) {
             // Shorter than the grace period, so no records may be dropped.
             let until = self.now_ms + self.random.random_range(100..12_000);
             self.trace(|| format!("cut {id} {other} until {until}"));
-            self.cut.entry(pair(id, other)).or_insert(until);
+            self.cut.entry(ordered_node_pair(id, other)).or_insert(until);
         }
     }
 
-    fn heal(&mut self) {
+    fn heal_faults(&mut self) {
         self.cut.clear();
         for id in 1..=NODES {
             self.restart_node(id);
@@ -282,25 +284,25 @@ impl World {
             self.mended_ms = now;
         }
         self.cut.retain(|_, until| *until > now);
-        self.connect();
-        self.deliver();
+        self.connect_streams();
+        self.deliver_messages();
         for place in 0..self.clients.len() {
-            self.client_acts(place);
+            self.step_client(place);
         }
         let ids: Vec<u64> = self.nodes.keys().copied().collect();
         for id in ids {
-            let now = self.clock(id);
+            let now = self.node_time_ms(id);
             let Some(node) = self.nodes.get_mut(&id).filter(|node| node.up) else {
                 continue;
             };
             if !node.distro.is_loading()
                 && let Some(batch) = node.last_known.take()
-                && node.distro.awaits_clients(now)
+                && node.distro.is_waiting_for_clients(now)
             {
-                node.registry.apply(now, batch).expect("of an earlier boot");
+                node.registry.apply_batch(now, batch).expect("of an earlier boot");
             }
             node.registry.tick(now);
-            node.registry.sweep(now);
+            node.registry.sweep_empty_services(now);
             let events = node.registry.take_events();
             for event in events {
                 match event {
@@ -309,20 +311,22 @@ impl World {
                         assert!(stamp > last, "seed {}: a stamp does not rise", self.seed);
                     }
                     // In the simulation the connection is always alive and responds immediately.
-                    RegistryEvent::Covered(connection) => node.registry.reregister_hidden(now, &connection),
+                    RegistryEvent::Covered(connection) => {
+                        node.registry.reregister_hidden_instances(now, &connection)
+                    }
                     _ => {}
                 }
             }
             for dead in node.distro.poll(now, &mut node.registry) {
-                self.streams.remove(&pair(id, dead));
+                self.streams.remove(&ordered_node_pair(id, dead));
             }
-            self.collect(id);
+            self.send_outgoing_messages(id);
         }
         self.check_views();
     }
 
     /// Sends the messages of a node.
-    fn collect(&mut self, id: u64) {
+    fn send_outgoing_messages(&mut self, id: u64) {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
@@ -336,10 +340,10 @@ impl World {
     }
 
     fn is_linked(&self, a: u64, b: u64) -> bool {
-        self.nodes[&a].up && self.nodes[&b].up && !self.cut.contains_key(&pair(a, b))
+        self.nodes[&a].up && self.nodes[&b].up && !self.cut.contains_key(&ordered_node_pair(a, b))
     }
 
-    fn connect(&mut self) {
+    fn connect_streams(&mut self) {
         for a in 1..=NODES {
             for b in a + 1..=NODES {
                 if self.streams.contains(&(a, b)) || !self.is_linked(a, b) {
@@ -349,22 +353,22 @@ impl World {
                 self.wires.remove(&(b, a));
                 self.streams.insert((a, b));
                 for (id, peer) in [(a, b), (b, a)] {
-                    let now = self.clock(id);
+                    let now = self.node_time_ms(id);
                     if let Some(node) = self.nodes.get_mut(&id) {
                         node.distro.on_disconnected(peer);
                         node.distro.on_connected(now, &node.registry, peer);
                     }
-                    self.collect(id);
+                    self.send_outgoing_messages(id);
                 }
             }
         }
     }
 
-    fn deliver(&mut self) {
+    fn deliver_messages(&mut self) {
         let wires: Vec<(u64, u64)> = self.wires.keys().copied().collect();
         for (from, to) in wires {
             // A network partition delays messages, as with TCP. They are lost only if the stream is closed.
-            if !self.streams.contains(&pair(from, to)) || !self.is_linked(from, to) {
+            if !self.streams.contains(&ordered_node_pair(from, to)) || !self.is_linked(from, to) {
                 continue;
             }
             loop {
@@ -375,11 +379,11 @@ impl World {
                 let Some((_, message)) = wire.pop_front() else {
                     break;
                 };
-                let now = self.clock(to);
+                let now = self.node_time_ms(to);
                 if let Some(node) = self.nodes.get_mut(&to) {
                     node.distro.on_message(now, &mut node.registry, from, message);
                 }
-                self.collect(to);
+                self.send_outgoing_messages(to);
             }
         }
     }
@@ -395,7 +399,7 @@ impl World {
         });
         let mut all_told = true;
         if let Some(node) = self.nodes.get_mut(&id) {
-            let sizes = node.distro.sizes(&node.registry);
+            let sizes = node.distro.stats(&node.registry);
             all_told = sizes.behind == 0 && sizes.peers as u64 == NODES - 1;
             node.up = false;
             node.wiped = wiped;
@@ -435,12 +439,12 @@ impl World {
         if let Some(old) = self.nodes.get_mut(&id).filter(|node| !node.up) {
             let clock = CLOCK_START_MS + now - old.started_ms;
             let mark = if old.wiped {
-                Mark::default()
+                PersistedClockState::default()
             } else {
                 let times = old.registry.logical_times(clock);
-                Mark {
-                    reserved: times.lists.0 + RESERVED_MS,
-                    ahead_ms: times.records.0.saturating_sub(wall(now, old.skew_ms)),
+                PersistedClockState {
+                    reserved: times.lists.0 + CLOCK_RESERVATION_MS,
+                    ahead_ms: times.records.0.saturating_sub(wall_clock_ms(now, old.skew_ms)),
                 }
             };
             let held = !old.wiped;
@@ -449,7 +453,7 @@ impl World {
             *old = node(id, old.boot + 1, now, old.skew_ms, mark);
             old.last_known = (held && self.keeps).then_some(disk);
             if held {
-                old.distro.await_clients(CLOCK_START_MS + REDO_MS);
+                old.distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
             }
         }
     }
@@ -458,7 +462,7 @@ impl World {
 
     fn new_client(&mut self) {
         let place = self.random.random_range(0..SERVICES);
-        let way = if self.chance(500) {
+        let way = if self.random_chance(500) {
             ClientTransport::Beats { next_ms: 0 }
         } else {
             ClientTransport::Connected { to: None, next_ms: 0 }
@@ -474,22 +478,22 @@ impl World {
     }
 
     /// The ID of a new connection. Each client has its own address.
-    fn connection_of(&mut self, place: usize) -> Arc<str> {
+    fn new_connection_id(&mut self, place: usize) -> Arc<str> {
         self.connections += 1;
         format!("{0}_10.1.0.{place}_{0}", self.connections).into()
     }
 
     /// A node that a client can connect to.
-    fn some_node(&mut self) -> Option<u64> {
+    fn pick_available_node(&mut self) -> Option<u64> {
         let id = self.random.random_range(1..=NODES);
         let node = &self.nodes[&id];
         (node.up && !node.distro.is_loading()).then_some(id)
     }
 
     /// The node that handles a write received by `id`.
-    fn handler(&self, id: u64, service: &ServiceKey) -> u64 {
+    fn responsible_node(&self, id: u64, service: &ServiceKey) -> u64 {
         let living: Vec<u64> = self.nodes[&id].distro.live_members().collect();
-        let chosen = responsible(service, living).unwrap_or(id);
+        let chosen = responsible_member(service, living).unwrap_or(id);
         let serves = self.is_linked(id, chosen) && !self.nodes[&chosen].distro.is_loading();
         if chosen == id || serves { chosen } else { id }
     }
@@ -504,8 +508,11 @@ impl World {
         endpoint: &Endpoint,
     ) -> bool {
         let registry = &self.nodes[&by].registry;
-        let (origin, record) = (registry.local_origin(), registry.record_of(service, endpoint));
-        let here = self.clock(asked);
+        let (origin, record) = (
+            registry.local_origin(),
+            registry.heartbeat_record_delta(service, endpoint),
+        );
+        let here = self.node_time_ms(asked);
         let registry = &mut self.nodes.get_mut(&asked).expect("one of them").registry;
         let knows = registry.origins().any(|(known, ..)| known == origin);
         if let Some(record) = record.filter(|_| knows) {
@@ -514,16 +521,18 @@ impl World {
         knows
     }
 
-    fn client_acts(&mut self, place: usize) {
+    fn step_client(&mut self, place: usize) {
         let now = self.now_ms;
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
         match &client.way {
             ClientTransport::Beats { next_ms } if client.alive && now >= *next_ms => {
-                let Some(id) = self.some_node() else { return };
-                let handler = self.handler(id, &service);
+                let Some(id) = self.pick_available_node() else {
+                    return;
+                };
+                let handler = self.responsible_node(id, &service);
                 let above = self.nodes[&id].registry.highest_stamp(&service, &endpoint);
-                let there = self.clock(handler);
+                let there = self.node_time_ms(handler);
                 let node = self.nodes.get_mut(&handler).expect("one of them");
                 let beat = node.registry.heartbeat(there, &service, &endpoint, None);
                 self.trace(|| format!("client {endpoint} beats at {id}, node {handler} says {beat:?}"));
@@ -543,11 +552,12 @@ impl World {
                     );
                     registered.expect("ephemeral");
                 }
-                let told = self.deliver_to_forwarder(id, handler, &service, &endpoint);
+                let reported = self.deliver_to_forwarder(id, handler, &service, &endpoint);
                 assert!(
-                    !told
+                    !reported
                         || beat != HeartbeatResult::Unknown
-                        || World::view_of(&self.nodes[&id], &service).contains_key(&endpoint.port),
+                        || DistroSimulation::visible_instances(&self.nodes[&id], &service)
+                            .contains_key(&endpoint.port),
                     "seed {}: {endpoint} does not see at node {id} that node {handler} has registered it",
                     self.seed
                 );
@@ -556,11 +566,13 @@ impl World {
                 client.known_since.get_or_insert(now);
             }
             ClientTransport::Connected { to: None, next_ms } if client.alive && now >= *next_ms => {
-                let Some(id) = self.some_node() else { return };
+                let Some(id) = self.pick_available_node() else {
+                    return;
+                };
                 self.trace(|| format!("client {endpoint} connects to {id}"));
-                let connection = self.connection_of(place);
+                let connection = self.new_connection_id(place);
                 let owner = Owner::Connection(Arc::clone(&connection));
-                let there = self.clock(id);
+                let there = self.node_time_ms(id);
                 let node = self.nodes.get_mut(&id).expect("one of them");
                 let instance = Instance::default();
                 node.registry.on_client_connected(there, &connection);
@@ -579,7 +591,7 @@ impl World {
         }
     }
 
-    fn die(&mut self, place: usize) {
+    fn kill_client(&mut self, place: usize) {
         self.clients[place].alive = false;
         self.disconnect(place);
     }
@@ -591,10 +603,10 @@ impl World {
         };
         let old = to.take();
         *next_ms = 0;
-        self.client_acts(place);
+        self.step_client(place);
         let now = self.now_ms;
         if let Some((id, connection)) = old {
-            let there = self.clock(id);
+            let there = self.node_time_ms(id);
             let node = self.nodes.get_mut(&id).expect("one of them");
             node.registry.disconnect(there, &connection);
         }
@@ -605,7 +617,7 @@ impl World {
     }
 
     /// Suspends the heartbeats of a client for so long that its instance becomes unhealthy or is removed.
-    fn sleep(&mut self, place: usize) {
+    fn suspend_heartbeats(&mut self, place: usize) {
         let until = self.now_ms + self.random.random_range(10_000..40_000);
         if let ClientTransport::Beats { next_ms } = &mut self.clients[place].way {
             *next_ms = until;
@@ -626,7 +638,7 @@ impl World {
         if let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way {
             *next_ms = now + 500;
             if let Some((id, connection)) = to.take() {
-                let there = self.clock(id);
+                let there = self.node_time_ms(id);
                 let node = self.nodes.get_mut(&id).expect("one of them");
                 node.registry.disconnect(there, &connection);
             }
@@ -652,12 +664,12 @@ impl World {
             // Of two operations on nodes that have not exchanged messages in between, either may win. A client that
             // waits for a second gets the higher stamp.
             ClientTransport::Beats { next_ms } if *next_ms > now + 4_000 => return,
-            ClientTransport::Beats { .. } => match self.some_node() {
-                Some(id) => (id, self.handler(id, &service)),
+            ClientTransport::Beats { .. } => match self.pick_available_node() {
+                Some(id) => (id, self.responsible_node(id, &service)),
                 None => return,
             },
         };
-        let there = self.clock(id);
+        let there = self.node_time_ms(id);
         let node = self.nodes.get_mut(&id).expect("one of them");
         match connection {
             Some(connection) => node
@@ -674,7 +686,7 @@ impl World {
     // Invariants.
 
     /// The instances that a node shows.
-    fn view_of(node: &Node, service: &ServiceKey) -> HealthByPort {
+    fn visible_instances(node: &Node, service: &ServiceKey) -> HealthByPort {
         let view = node.registry.view(service, &Filter::default());
         let hosts = view.unwrap_or_default().hosts;
         hosts.iter().map(|(at, seen)| (at.port, seen.healthy)).collect()
@@ -701,9 +713,9 @@ impl World {
             for (id, node) in self
                 .nodes
                 .iter()
-                .filter(|(id, node)| node.serves_reads(self.clock(**id)))
+                .filter(|(id, node)| node.serves_reads(self.node_time_ms(**id)))
             {
-                let shown = World::view_of(node, &client.service);
+                let shown = DistroSimulation::visible_instances(node, &client.service);
                 if shown.contains_key(&client.endpoint.port) {
                     self.trace_records(client);
                 }
@@ -722,16 +734,16 @@ impl World {
     /// No partition lasts as long as the grace period. A live instance that has been registered for a while must
     /// therefore be listed by every node that has finished loading and was not recently partitioned.
     fn assert_no_live_instance_missing(&self) {
-        const SETTLED_MS: u64 = 14_000;
+        const REGISTRATION_SETTLE_MS: u64 = 14_000;
         /// By this time, a node that started during a partition has loaded from all others.
-        const HEALED_MS: u64 = 2_000;
-        if self.now_ms < self.mended_ms + HEALED_MS {
+        const PARTITION_RECOVERY_MS: u64 = 2_000;
+        if self.now_ms < self.mended_ms + PARTITION_RECOVERY_MS {
             return;
         }
         for client in &self.clients {
             let known = client
                 .known_since
-                .is_some_and(|since| self.now_ms >= since + SETTLED_MS);
+                .is_some_and(|since| self.now_ms >= since + REGISTRATION_SETTLE_MS);
             let held = match &client.way {
                 ClientTransport::Beats { .. } => true,
                 ClientTransport::Connected { to, .. } => to.is_some(),
@@ -740,13 +752,14 @@ impl World {
                 continue;
             }
             for (id, node) in &self.nodes {
-                if node.serves_reads(self.clock(*id)) {
-                    let shown = World::view_of(node, &client.service);
+                if node.serves_reads(self.node_time_ms(*id)) {
+                    let shown = DistroSimulation::visible_instances(node, &client.service);
                     if shown.get(&client.endpoint.port) != Some(&true) {
                         self.trace_records(client);
                     }
                     assert!(
-                        World::view_of(node, &client.service).get(&client.endpoint.port) == Some(&true),
+                        DistroSimulation::visible_instances(node, &client.service).get(&client.endpoint.port)
+                            == Some(&true),
                         "seed {} at {} ms: node {id} does not show {} of {}",
                         self.seed,
                         self.now_ms,
@@ -761,17 +774,19 @@ impl World {
     /// Records the lists that are currently served.
     fn check_views(&mut self) {
         for (id, node) in &self.nodes {
-            if !node.serves_reads(self.clock(*id)) {
+            if !node.serves_reads(self.node_time_ms(*id)) {
                 continue;
             }
             for service in &self.services {
-                let version = node.registry.version(service);
+                let version = node.registry.service_stamps(service);
                 let Some((_, stamp)) = version else { continue };
                 if self.looked.insert((*id, service.clone()), version) == Some(version) {
                     continue;
                 }
                 let ever = self.ever.entry(service.clone()).or_default();
-                let highest = ever.entry(World::view_of(node, service)).or_default();
+                let highest = ever
+                    .entry(DistroSimulation::visible_instances(node, service))
+                    .or_default();
                 *highest = stamp.max(*highest);
             }
         }
@@ -781,10 +796,10 @@ impl World {
     fn assert_current_stamps_are_highest(&self) {
         for (id, node) in &self.nodes {
             for (service, ever) in &self.ever {
-                let Some((_, stamp)) = node.registry.version(service) else {
+                let Some((_, stamp)) = node.registry.service_stamps(service) else {
                     continue;
                 };
-                let shown = World::view_of(node, service);
+                let shown = DistroSimulation::visible_instances(node, service);
                 let others = ever.iter().filter(|(other, _)| **other != shown);
                 let highest = others.map(|(_, stamp)| *stamp).max().unwrap_or_default();
                 assert!(
@@ -812,7 +827,7 @@ impl World {
             );
             for (service, ports) in &expected {
                 assert_eq!(
-                    &World::view_of(node, service),
+                    &DistroSimulation::visible_instances(node, service),
                     ports,
                     "seed {}: node {id} shows something else of {service}",
                     self.seed
@@ -822,12 +837,12 @@ impl World {
     }
 
     /// Returns whether the replicas on every node equal the records of their origins.
-    fn copies_match_origins(&self) -> bool {
+    fn replicas_match_origins(&self) -> bool {
         let nodes = || self.nodes.values();
         nodes().all(|node| {
             nodes().all(|origin| {
                 let theirs = origin.registry.own_digest();
-                let ours = node.registry.digest_of(origin.registry.local_origin());
+                let ours = node.registry.origin_digest(origin.registry.local_origin());
                 ours.map_or(*theirs == Digest::default(), |ours| ours == theirs)
             })
         })
@@ -841,18 +856,18 @@ const REGRESSION_SEEDS: [u64; 1] = [610_783_659_039];
 fn nodes_converge_under_random_faults() {
     let number = |name: &str| -> Option<u64> { std::env::var(name).ok()?.parse().ok() };
     if let Some(seed) = number("DISTRO_SEED") {
-        return World::new(seed).run();
+        return DistroSimulation::new(seed).run();
     }
     let fresh: u64 = rand::rng().random_range(0..1 << 40);
     let seeds = number("DISTRO_SEEDS").unwrap_or(20);
     eprintln!("fixed seeds 0 to {seeds}, fresh ones from {fresh}");
     for seed in (0..seeds).chain(REGRESSION_SEEDS).chain(fresh..fresh + seeds) {
-        World::new(seed).run();
+        DistroSimulation::new(seed).run();
     }
 }
 
 /// Seeds that found bugs which most seeds miss. They are tried first, because a search takes minutes.
-const FIRST_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
+const PRIORITY_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
 
 #[test]
 fn injected_bugs_are_detected() {
@@ -860,12 +875,12 @@ fn injected_bugs_are_detected() {
     let missed: Vec<Bug> = Bug::ALL
         .into_iter()
         .filter(|bug| {
-            let found = FIRST_SEEDS.into_iter().chain(0..SEEDS).find(|seed| {
+            let found = PRIORITY_SEEDS.into_iter().chain(0..SEEDS).find(|seed| {
                 // A separate thread, so that a panic leaves no thread-local state to the next seed.
                 let (bug, seed) = (*bug, *seed);
                 let run = std::thread::spawn(move || {
                     set_enabled_bug(Some(bug));
-                    World::new(seed).run();
+                    DistroSimulation::new(seed).run();
                 });
                 run.join().is_err()
             });

@@ -56,7 +56,7 @@ impl Application {
     }
 }
 
-struct World {
+struct MigrationSimulation {
     random: StdRng,
     nacos: Nacos,
     cluster: Cluster,
@@ -69,8 +69,8 @@ struct World {
     calm_ms: u64,
 }
 
-impl World {
-    fn new(seed: u64) -> World {
+impl MigrationSimulation {
+    fn new(seed: u64) -> MigrationSimulation {
         let mut random = StdRng::seed_from_u64(seed);
         let keeps_edits = !seed.is_multiple_of(4);
         let application = |port: u16| Application {
@@ -89,7 +89,7 @@ impl World {
             touched_ms: 0,
             story: Vec::new(),
         };
-        World {
+        MigrationSimulation {
             applications: (1..=4).map(application).collect(),
             random,
             nacos: Nacos::new(keeps_edits),
@@ -103,7 +103,7 @@ impl World {
     /// Advances time for the remote registry, its clients and the sync worker.
     fn step(&mut self, loses: f64) {
         let now_ms = self.nacos.now_ms + STEP_MS;
-        self.nacos.advance_to(now_ms);
+        self.nacos.advance_time(now_ms);
         let is_beat = now_ms.is_multiple_of(5_000);
         for one in self
             .applications
@@ -150,7 +150,7 @@ impl World {
         }
     }
 
-    fn start(&mut self, number: usize, side: Side) {
+    fn start_application(&mut self, number: usize, side: Side) {
         let one = &mut self.applications[number];
         (one.side, one.version) = (Some(side), one.version + 1);
         let (endpoint, instance, healthy) = (one.endpoint.clone(), one.instance(), true);
@@ -166,7 +166,7 @@ impl World {
         }
     }
 
-    fn stop(&mut self, number: usize) {
+    fn stop_application(&mut self, number: usize) {
         let one = &mut self.applications[number];
         match (one.side.take(), one.client) {
             (Some(Side::Theirs), client) => drop(self.nacos.deregister(&one.endpoint, client)),
@@ -176,7 +176,7 @@ impl World {
     }
 
     /// Simulates an operator's edit in a console, which submits the entire row.
-    fn edit(&mut self, number: usize, side: Side) {
+    fn edit_in_console(&mut self, number: usize, side: Side) {
         let one = &mut self.applications[number];
         let row = match side {
             Side::Theirs => self.nacos.visible_instance(&one.endpoint),
@@ -184,7 +184,7 @@ impl World {
         };
         // The sync worker cannot distinguish this from an expiring edit; docs/guides/sync-behavior.md documents the
         // limitation.
-        let is_unclear = side == Side::Theirs && self.nacos.loses_edit(&one.endpoint);
+        let is_unclear = side == Side::Theirs && self.nacos.is_edit_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
         };
@@ -251,9 +251,9 @@ impl World {
             _ => return,
         };
         match what {
-            "start" => self.start(number, side),
-            "stop" => self.stop(number),
-            _ => self.edit(number, side),
+            "start" => self.start_application(number, side),
+            "stop" => self.stop_application(number),
+            _ => self.edit_in_console(number, side),
         }
         let one = &mut self.applications[number];
         one.touched_ms = now_ms;
@@ -265,7 +265,7 @@ impl World {
     }
 
     /// Checks that consumers see the expected state of an application.
-    fn check(&mut self, number: usize) -> Result<(), &'static str> {
+    fn check_application(&mut self, number: usize) -> Result<(), &'static str> {
         let now_ms = self.nacos.now_ms;
         let one = &mut self.applications[number];
         let both = [
@@ -304,9 +304,11 @@ impl World {
         }
     }
 
-    fn check_all(&mut self, seed: u64) {
+    fn check_all_applications(&mut self, seed: u64) {
         for number in 0..self.applications.len() {
-            let Err(why) = self.check(number) else { continue };
+            let Err(why) = self.check_application(number) else {
+                continue;
+            };
             let one = &self.applications[number];
             let (there, here) = (
                 self.nacos.visible_instance(&one.endpoint),
@@ -320,23 +322,23 @@ impl World {
 }
 
 fn run(seed: u64) {
-    let mut world = World::new(seed);
+    let mut world = MigrationSimulation::new(seed);
     for _ in 0..4_000 {
         world.step(0.005);
         if world.nacos.now_ms >= world.calm_ms && world.random.random_bool(0.001) {
             world.inject_fault();
         }
         (0..world.applications.len()).for_each(|number| world.apply_random_event(number));
-        world.check_all(seed);
+        world.check_all_applications(seed);
     }
     // Without changes, the sync worker becomes idle.
     (0..1_000).for_each(|_| world.step(0.0));
     let written = world.cluster.written;
     (0..200).for_each(|_| world.step(0.0));
-    world.check_all(seed);
+    world.check_all_applications(seed);
     assert_eq!(world.cluster.written, written, "seed {seed}: it goes on writing");
     // Stop all applications. If synced instances were synced back, they would keep each other alive.
-    (0..world.applications.len()).for_each(|number| world.stop(number));
+    (0..world.applications.len()).for_each(|number| world.stop_application(number));
     (0..1_000).for_each(|_| world.step(0.0));
     let cluster = &world.cluster;
     let is_empty = cluster.sides.copies.is_empty() && cluster.notes.is_empty() && cluster.memory.is_empty();

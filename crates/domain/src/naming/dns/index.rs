@@ -26,12 +26,12 @@ pub(in crate::naming) struct DnsIndex {
     seed: u64,
     /// Keyed by a 128-bit hash of the name. With names as keys, each query would cost an additional cache miss, and
     /// growing the map would read all names.
-    nodes: HashMap<u128, Node, SeededHashBuilder>,
+    nodes: HashMap<u128, DnsNameNode, SeededHashBuilder>,
 }
 
 /// A DNS name. It exists while it has services or child names.
 #[derive(Debug, Default)]
-struct Node {
+struct DnsNameNode {
     /// Number of services with a longer name that ends in this one.
     below: usize,
     /// Services with this full name, sorted. There is almost always at most one.
@@ -80,7 +80,7 @@ impl DnsIndex {
         if !self.namespaces.contains(key.namespace()) {
             return Err(ExclusionReason::Namespace);
         }
-        let namespace = public_id(key);
+        let namespace = public_namespace_id(key);
         if namespace.contains('.')
             || ![key.name(), key.group(), namespace]
                 .into_iter()
@@ -88,20 +88,20 @@ impl DnsIndex {
         {
             return Err(ExclusionReason::Characters);
         }
-        if key.group().eq_ignore_ascii_case(dns::ADDRESSES) {
+        if key.group().eq_ignore_ascii_case(dns::ADDRESS_PARENT_LABEL) {
             return Err(ExclusionReason::Reserved);
         }
         Ok(())
     }
 
     /// Sets whether a service exists.
-    pub(in crate::naming) fn set(&mut self, key: &ServiceKey, exists: bool) {
+    pub(in crate::naming) fn set_service_exists(&mut self, key: &ServiceKey, exists: bool) {
         if self.check_indexable(key).is_err() {
             return;
         }
         let name = full_name(key);
         let mut is_change = true;
-        self.edit(&name, |node| {
+        self.update_node(&name, |node| {
             node.known = Default::default();
             match (node.services.binary_search(key), exists) {
                 (Err(place), true) => {
@@ -118,7 +118,7 @@ impl DnsIndex {
             return;
         }
         for (dot, _) in name.match_indices('.') {
-            self.edit(&name[dot + 1..], |node| {
+            self.update_node(&name[dot + 1..], |node| {
                 node.below = if exists { node.below + 1 } else { node.below - 1 };
             });
         }
@@ -127,10 +127,10 @@ impl DnsIndex {
         }
     }
 
-    fn edit(&mut self, name: &str, edit: impl FnOnce(&mut Node)) {
+    fn update_node(&mut self, name: &str, edit: impl FnOnce(&mut DnsNameNode)) {
         let mut node = match self.nodes.entry(self.hash(name.as_bytes())) {
             Entry::Occupied(node) => node,
-            Entry::Vacant(free) => free.insert_entry(Node::default()),
+            Entry::Vacant(free) => free.insert_entry(DnsNameNode::default()),
         };
         edit(node.get_mut());
         if node.get().below == 0 && node.get().services.is_empty() {
@@ -152,12 +152,12 @@ impl DnsIndex {
         form: NameForm,
         services: &ServiceTable,
     ) -> (Resolution, bool) {
-        let hash = self.hash_as(name, form);
+        let hash = self.hash_expanded_name(name, form);
         let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
             return (Resolution::Nobody, false);
         };
         let known = node.known[usize::from(form == NameForm::Service)].get_or_insert_with(|| {
-            match winner(&node.services, form).map(|key| services.get(key?)) {
+            match select_preferred_service(&node.services, form).map(|key| services.get(key?)) {
                 Ok(Some(service)) => {
                     let view = service.view(&Filter::default());
                     Resolution::Service(Arc::new(DnsService::new(service.key.clone(), view)))
@@ -170,24 +170,24 @@ impl DnsIndex {
     }
 
     /// Returns the service that a name resolves to in any form, without reading its instances.
-    pub(super) fn owner(&self, name: &str) -> Option<&ServiceKey> {
+    pub(super) fn owning_service(&self, name: &str) -> Option<&ServiceKey> {
         let mut winners = NameForm::ALL.into_iter().filter_map(|form| {
-            let node = self.nodes.get(&self.hash_as(name, form)?)?;
-            winner(&node.services, form).transpose()
+            let node = self.nodes.get(&self.hash_expanded_name(name, form)?)?;
+            select_preferred_service(&node.services, form).transpose()
         });
         winners.next()?.ok()
     }
 
     /// All services with the same full name as this one.
-    pub(super) fn with_name_of(&self, key: &ServiceKey) -> &[ServiceKey] {
+    pub(super) fn services_with_same_name(&self, key: &ServiceKey) -> &[ServiceKey] {
         let node = self.nodes.get(&self.hash(full_name(key).as_bytes()));
         node.map_or(&[], |node| &node.services)
     }
 
     /// Returns the hash of the full name that a name in this form expands to; `None` if the name is too long for DNS.
-    fn hash_as(&self, name: &str, form: NameForm) -> Option<u128> {
+    fn hash_expanded_name(&self, name: &str, form: NameForm) -> Option<u128> {
         let mut buffer = [0; dns::NAME_MAX + DEFAULT_SUFFIX.len()];
-        let omitted = form.omitted();
+        let omitted = form.omitted_suffix();
         let full = buffer.get_mut(..name.len() + omitted.len())?;
         let (start, end) = full.split_at_mut(name.len());
         start.copy_from_slice(name.as_bytes());
@@ -211,7 +211,7 @@ impl NameForm {
     pub(super) const ALL: [NameForm; 3] = [NameForm::Full, NameForm::Group, NameForm::Service];
 
     /// Returns the suffix of the full name that this form omits.
-    fn omitted(self) -> &'static str {
+    fn omitted_suffix(self) -> &'static str {
         match self {
             NameForm::Full => "",
             NameForm::Group => ".public",
@@ -219,7 +219,7 @@ impl NameForm {
         }
     }
 
-    fn applies_to(self, key: &ServiceKey) -> bool {
+    fn is_available_for_service(self, key: &ServiceKey) -> bool {
         match self {
             NameForm::Full => true,
             NameForm::Group => key.namespace().is_empty(),
@@ -228,11 +228,11 @@ impl NameForm {
     }
 
     /// The name of a service in this form, if it has one.
-    pub(super) fn name_of(self, key: &ServiceKey) -> Option<String> {
+    pub(super) fn service_dns_name(self, key: &ServiceKey) -> Option<String> {
         let full = full_name(key);
         let name = full
-            .strip_suffix(self.omitted())
-            .filter(|_| self.applies_to(key))?;
+            .strip_suffix(self.omitted_suffix())
+            .filter(|_| self.is_available_for_service(key))?;
         Some(name.to_owned())
     }
 }
@@ -243,8 +243,11 @@ struct AmbiguousName;
 /// Selects among services with the same full name. For `a.b.c`, service `a` in group `b.c` takes precedence over
 /// service `a.b` in group `c`. The remaining candidates differ only in case. The winner is the one that is lower case
 /// at every position where they differ, so `DEFAULT_GROUP` does not disqualify it.
-fn winner(services: &[ServiceKey], form: NameForm) -> Result<Option<&ServiceKey>, AmbiguousName> {
-    let fitting = services.iter().filter(|key| form.applies_to(key));
+fn select_preferred_service(
+    services: &[ServiceKey],
+    form: NameForm,
+) -> Result<Option<&ServiceKey>, AmbiguousName> {
+    let fitting = services.iter().filter(|key| form.is_available_for_service(key));
     let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {
         return Ok(None);
     };
@@ -257,12 +260,12 @@ fn winner(services: &[ServiceKey], form: NameForm) -> Result<Option<&ServiceKey>
 }
 
 fn full_name(key: &ServiceKey) -> String {
-    let mut name = [key.name(), key.group(), public_id(key)].join(".");
+    let mut name = [key.name(), key.group(), public_namespace_id(key)].join(".");
     name.make_ascii_lowercase();
     name
 }
 
-fn public_id(key: &ServiceKey) -> &str {
+fn public_namespace_id(key: &ServiceKey) -> &str {
     match key.namespace() {
         "" => NamespaceId::PUBLIC,
         id => id,

@@ -59,7 +59,7 @@ impl DnsService {
     pub(super) fn new(key: ServiceKey, view: View) -> DnsService {
         DnsService {
             key,
-            targets: LazyLock::new(Box::new(move || Targets::of(&view))),
+            targets: LazyLock::new(Box::new(move || Targets::from_view(&view))),
         }
     }
 
@@ -72,7 +72,7 @@ impl DnsService {
 impl Targets {
     /// Selects the DNS targets from a view. The protection threshold is already applied in `view`. As in an SDK,
     /// instances are then filtered by health and weight.
-    fn of(view: &View) -> Targets {
+    fn from_view(view: &View) -> Targets {
         let serving = view.hosts.iter();
         let serving = serving.filter(|(_, seen)| seen.healthy && !seen.instance.is_offline());
         let mut ports: Vec<SrvTarget> = serving
@@ -97,8 +97,8 @@ impl Targets {
             }
         }
         Targets {
-            v4: ring(v4),
-            v6: ring(v6),
+            v4: sort_into_ring(v4),
+            v6: sort_into_ring(v6),
             ports: ports.into(),
         }
     }
@@ -107,7 +107,7 @@ impl Targets {
 impl Host {
     /// Parses an IP address or host name. Returns `None` if the host name is not valid in DNS.
     pub fn parse(text: &str) -> Option<Host> {
-        if let Some(address) = address::ip(text) {
+        if let Some(address) = address::parse_ip(text) {
             return Some(Host::Address(address));
         }
         let name = text.strip_suffix('.').unwrap_or(text);
@@ -139,14 +139,14 @@ impl RingItem for SrvTarget {
 
 /// Returns all indexes of a list in [`Targets`], starting with those that this client gets if the response is
 /// truncated.
-pub fn ring_order_for(asker: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
+pub fn ring_indexes_for_client(asker: IpAddr, ring: &[impl RingItem]) -> impl Iterator<Item = usize> {
     // Use a different seed than any item, so that an instance does not always resolve to itself.
     let place = hash(asker, u64::MAX);
     let start = ring.partition_point(|item| item.ring_position() < place);
     (start..ring.len()).chain(0..start)
 }
 
-fn ring<Address: RingItem + PartialEq>(mut addresses: Vec<Address>) -> Box<[Address]> {
+fn sort_into_ring<Address: RingItem + PartialEq>(mut addresses: Vec<Address>) -> Box<[Address]> {
     addresses.sort_by_cached_key(RingItem::ring_position);
     addresses.dedup();
     addresses.into()

@@ -11,13 +11,13 @@ use super::*;
 use crate::model::{Endpoint, NamespaceId};
 use crate::naming::{Instance, Origin, Owner, ServiceMetadata, StampClock};
 
-const DEFAULT: &str = ServiceKey::DEFAULT_GROUP;
+const DEFAULT_GROUP_NAME: &str = ServiceKey::DEFAULT_GROUP;
 
 fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new(namespace), group, name)
 }
 
-fn empty() -> Registry {
+fn empty_registry() -> Registry {
     let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
     registry.set_single_node(true);
     registry
@@ -27,8 +27,8 @@ fn served_namespaces() -> Namespaces {
     Namespaces::Only(["public", "b", "B", "addr"].map(NamespaceId::new).into())
 }
 
-fn registry_with(services: &[&ServiceKey]) -> Registry {
-    let mut registry = empty();
+fn registry_with_services(services: &[&ServiceKey]) -> Registry {
+    let mut registry = empty_registry();
     registry.enable_dns_names(&served_namespaces());
     for service in services {
         registry.set_service(0, service, Some(ServiceMetadata::default()));
@@ -36,7 +36,7 @@ fn registry_with(services: &[&ServiceKey]) -> Registry {
     registry
 }
 
-fn add(registry: &mut Registry, service: &ServiceKey, place: Endpoint, weight: f64, healthy: bool) {
+fn add_instance(registry: &mut Registry, service: &ServiceKey, place: Endpoint, weight: f64, healthy: bool) {
     let instance = Instance {
         weight,
         ..Instance::default()
@@ -66,7 +66,11 @@ fn service(registry: &mut Registry, name: &str) -> Arc<DnsService> {
 #[test]
 fn service_has_three_names_and_parent_names_exist() {
     let hidden = key("secret", "g", "s");
-    let mut registry = registry_with(&[&key("", DEFAULT, "Orders"), &key("b", "shop.eu", "pay"), &hidden]);
+    let mut registry = registry_with_services(&[
+        &key("", DEFAULT_GROUP_NAME, "Orders"),
+        &key("b", "shop.eu", "pay"),
+        &hidden,
+    ]);
     for (name, expected) in [
         ("orders", "public/DEFAULT_GROUP@@Orders"),
         ("orders.default_group", "public/DEFAULT_GROUP@@Orders"),
@@ -91,8 +95,8 @@ fn service_has_three_names_and_parent_names_exist() {
 
 #[test]
 fn group_takes_precedence_over_dotted_service_name() {
-    let (grouped, dotted) = (key("", "b", "a"), key("", DEFAULT, "a.b"));
-    let mut registry = registry_with(&[&dotted, &grouped]);
+    let (grouped, dotted) = (key("", "b", "a"), key("", DEFAULT_GROUP_NAME, "a.b"));
+    let mut registry = registry_with_services(&[&dotted, &grouped]);
     assert_eq!(resolve_name(&mut registry, "a.b"), "public/b@@a");
     assert_eq!(
         registry.dns_name(&dotted, 200).as_deref(),
@@ -108,8 +112,8 @@ fn group_takes_precedence_over_dotted_service_name() {
 
 #[test]
 fn case_conflict_resolves_to_lower_case_or_nothing() {
-    let [lower, title, upper] = ["pay", "Pay", "PAY"].map(|name| key("", DEFAULT, name));
-    let mut registry = registry_with(&[&upper, &lower, &title]);
+    let [lower, title, upper] = ["pay", "Pay", "PAY"].map(|name| key("", DEFAULT_GROUP_NAME, name));
+    let mut registry = registry_with_services(&[&upper, &lower, &title]);
     assert_eq!(resolve_name(&mut registry, "pay"), "public/DEFAULT_GROUP@@pay");
     assert_eq!(registry.dns_name(&title, 200), Err(DnsNameError::Case));
     assert_eq!(
@@ -125,28 +129,37 @@ fn case_conflict_resolves_to_lower_case_or_nothing() {
 #[test]
 fn ineligible_services_have_no_dns_name() {
     for (service, why) in [
-        (key("", DEFAULT, "providers:a.B::"), DnsNameError::Characters),
+        (
+            key("", DEFAULT_GROUP_NAME, "providers:a.B::"),
+            DnsNameError::Characters,
+        ),
         (key("", "a:b", "s"), DnsNameError::Characters),
-        (key("", DEFAULT, &"a".repeat(64)), DnsNameError::Characters),
-        (key("", DEFAULT, &["abcd"; 60].join(".")), DnsNameError::Length),
+        (
+            key("", DEFAULT_GROUP_NAME, &"a".repeat(64)),
+            DnsNameError::Characters,
+        ),
+        (
+            key("", DEFAULT_GROUP_NAME, &["abcd"; 60].join(".")),
+            DnsNameError::Length,
+        ),
         (key("", "ADDR", "s"), DnsNameError::Reserved),
         (key("addr", "g", "s"), DnsNameError::Reserved),
     ] {
         assert_eq!(
-            registry_with(&[&service]).dns_name(&service, 247),
+            registry_with_services(&[&service]).dns_name(&service, 247),
             Err(why),
             "{service}"
         );
     }
     assert_eq!(
-        registry_with(&[]).dns_name(&key("", "g", "s"), 247),
+        registry_with_services(&[]).dns_name(&key("", "g", "s"), 247),
         Err(DnsNameError::Unknown)
     );
 }
 
 #[test]
 fn targets_match_sdk_selection() {
-    let (mut registry, orders) = (registry_with(&[]), key("", DEFAULT, "orders"));
+    let (mut registry, orders) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "orders"));
     for (host, port, cluster, weight, healthy) in [
         ("10.0.0.1", 80, "", 1.0, true),
         ("10.0.0.1", 81, "", 0.01, true),
@@ -157,7 +170,7 @@ fn targets_match_sdk_selection() {
         ("10.0.0.2", 80, "", 0.0, true),
         ("10.0.0.3", 80, "", 1.0, false),
     ] {
-        add(
+        add_instance(
             &mut registry,
             &orders,
             Endpoint::new(host, port, cluster),
@@ -199,16 +212,16 @@ fn targets_match_sdk_selection() {
 
 #[test]
 fn change_adds_at_most_one_instance_to_client_subset() {
-    let (mut registry, wide) = (registry_with(&[]), key("", DEFAULT, "wide"));
+    let (mut registry, wide) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "wide"));
     let part = |registry: &mut Registry, asker: u8| -> BTreeSet<u16> {
         let found = service(registry, "wide");
         let ports = &found.targets().ports;
-        let places = ring_order_for(IpAddr::from([10, 1, 1, asker]), ports).take(20);
+        let places = ring_indexes_for_client(IpAddr::from([10, 1, 1, asker]), ports).take(20);
         places.map(|place| ports[place].port).collect()
     };
     let mut before = BTreeSet::new();
     for port in 1..=300 {
-        add(
+        add_instance(
             &mut registry,
             &wide,
             Endpoint::new("10.0.0.1", port, ""),
@@ -227,21 +240,21 @@ fn change_adds_at_most_one_instance_to_client_subset() {
 type Model = BTreeMap<ServiceKey, BTreeSet<u16>>;
 
 /// Returns all names of a service in order of precedence, as specified in docs/guides/dns.md.
-fn names_of(key: &ServiceKey) -> [Option<String>; 3] {
+fn expected_dns_names(key: &ServiceKey) -> [Option<String>; 3] {
     let (name, group, namespace) = (key.name(), key.group(), key.namespace_id());
     let names = [
         Some(format!("{name}.{group}.{namespace}")),
         namespace.is_default().then(|| format!("{name}.{group}")),
-        (namespace.is_default() && group == DEFAULT).then(|| name.to_owned()),
+        (namespace.is_default() && group == DEFAULT_GROUP_NAME).then(|| name.to_owned()),
     ];
     let is_served = served_namespaces().contains(key.namespace()) && group != "addr";
     names.map(|name| name.filter(|_| is_served).map(|name| name.to_lowercase()))
 }
 
-fn expected<'a>(model: &'a Model, name: &str) -> Option<&'a ServiceKey> {
+fn expected_service<'a>(model: &'a Model, name: &str) -> Option<&'a ServiceKey> {
     let named = |form: usize| {
         let keys = model.keys();
-        keys.filter(|key| names_of(key)[form].as_deref() == Some(name))
+        keys.filter(|key| expected_dns_names(key)[form].as_deref() == Some(name))
             .collect::<Vec<_>>()
     };
     let mut all = (0..3)
@@ -259,9 +272,9 @@ fn expected<'a>(model: &'a Model, name: &str) -> Option<&'a ServiceKey> {
     })
 }
 
-fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, seed: u64) {
+fn assert_matches_model(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, seed: u64) {
     for name in names {
-        let Some(key) = expected(model, name) else {
+        let Some(key) = expected_service(model, name) else {
             assert!(
                 !matches!(registry.dns_entry(name), DnsEntry::Service(_)),
                 "seed {seed}: {name}"
@@ -280,8 +293,8 @@ fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, see
         }
     }
     for key in model.keys() {
-        let mut own = names_of(key).into_iter().rev().flatten();
-        let shortest = own.find(|name| expected(model, name) == Some(key));
+        let mut own = expected_dns_names(key).into_iter().rev().flatten();
+        let shortest = own.find(|name| expected_service(model, name) == Some(key));
         assert_eq!(registry.dns_name(key, 247).ok(), shortest, "seed {seed}: {key}");
     }
 }
@@ -292,13 +305,21 @@ fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, see
 fn names_match_model_in_random_histories() {
     for seed in 0..60 {
         let random = &mut StdRng::seed_from_u64(seed);
-        let (mut registry, mut model, mut names) = (empty(), Model::new(), BTreeSet::new());
+        let (mut registry, mut model, mut names) = (empty_registry(), Model::new(), BTreeSet::new());
         let begin_at = random.random_range(0..10);
         for step in 0..40 {
             let namespace = ["", "", "", "b", "B", "secret", "addr"].choose(random).unwrap();
-            let group = [DEFAULT, DEFAULT, "default_group", "b", "B", "b.b", "addr"]
-                .choose(random)
-                .unwrap();
+            let group = [
+                DEFAULT_GROUP_NAME,
+                DEFAULT_GROUP_NAME,
+                "default_group",
+                "b",
+                "B",
+                "b.b",
+                "addr",
+            ]
+            .choose(random)
+            .unwrap();
             let name = ["a", "A", "a.b", "A.b", "a.B", "a.b.b", "a.addr"]
                 .choose(random)
                 .unwrap();
@@ -310,7 +331,7 @@ fn names_match_model_in_random_histories() {
             let service = known
                 .filter(|_| random.random())
                 .unwrap_or_else(|| key(namespace, group, name));
-            names.extend(names_of(&service).into_iter().flatten());
+            names.extend(expected_dns_names(&service).into_iter().flatten());
             let (port, now_ms) = (random.random_range(1..=2), step * 1_000_000);
             let place = Endpoint::new("10.0.0.1", port, "");
             if random.random_bool(0.6) {
@@ -322,12 +343,12 @@ fn names_match_model_in_random_histories() {
                 registry.deregister(now_ms, &service, &place);
             }
             if random.random_bool(0.3) {
-                registry.sweep(now_ms + 900_000);
+                registry.sweep_empty_services(now_ms + 900_000);
                 model.retain(|_, ports| !ports.is_empty());
             }
             if step >= begin_at {
                 registry.enable_dns_names(&served_namespaces());
-                compare(&mut registry, &model, &names, seed);
+                assert_matches_model(&mut registry, &model, &names, seed);
             }
         }
         for (service, ports) in &model {
@@ -335,7 +356,7 @@ fn names_match_model_in_random_histories() {
                 registry.deregister(50_000_000, service, &Endpoint::new("10.0.0.1", *port, ""));
             }
         }
-        registry.sweep(60_000_000);
+        registry.sweep_empty_services(60_000_000);
         assert_eq!(
             registry.listed.dns.as_ref().map(|index| index.len()),
             Some(0),
@@ -346,8 +367,11 @@ fn names_match_model_in_random_histories() {
 
 #[test]
 fn default_group_alias_does_not_shadow_existing_name() {
-    let (orders, real) = (key("b", DEFAULT, "orders"), key("b", "default-group", "orders"));
-    let mut registry = registry_with(&[&orders, &key("", DEFAULT, "pay")]);
+    let (orders, real) = (
+        key("b", DEFAULT_GROUP_NAME, "orders"),
+        key("b", "default-group", "orders"),
+    );
+    let mut registry = registry_with_services(&[&orders, &key("", DEFAULT_GROUP_NAME, "pay")]);
     assert_eq!(
         resolve_name(&mut registry, "orders.default-group.b"),
         orders.to_string()
@@ -358,7 +382,7 @@ fn default_group_alias_does_not_shadow_existing_name() {
     );
     assert_eq!(
         resolve_name(&mut registry, "pay.default-group"),
-        key("", DEFAULT, "pay").to_string()
+        key("", DEFAULT_GROUP_NAME, "pay").to_string()
     );
     assert_eq!(resolve_name(&mut registry, "default-group.b"), "above");
     assert_eq!(resolve_name(&mut registry, "other.default-group.b"), "missing");
@@ -380,12 +404,12 @@ fn default_group_alias_does_not_shadow_existing_name() {
 
 #[test]
 fn shadowed_service_keeps_full_name() {
-    let (dotted, grouped) = (key("", DEFAULT, "pay.shop"), key("", "shop", "pay"));
-    let registry = registry_with(&[&dotted, &grouped]);
+    let (dotted, grouped) = (key("", DEFAULT_GROUP_NAME, "pay.shop"), key("", "shop", "pay"));
+    let registry = registry_with_services(&[&dotted, &grouped]);
     assert_eq!(
         (
-            registry.dns_shadowed_by(&dotted),
-            registry.dns_shadowed_by(&grouped)
+            registry.dns_shadowing_service(&dotted),
+            registry.dns_shadowing_service(&grouped)
         ),
         (Some(&grouped), None)
     );

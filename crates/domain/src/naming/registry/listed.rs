@@ -26,9 +26,9 @@ pub(in crate::naming) struct ServiceIndex {
 
 impl ServiceIndex {
     /// Sets whether a service appears in lists.
-    pub(super) fn set(&mut self, key: &ServiceKey, listed: bool) {
+    pub(super) fn set_listed(&mut self, key: &ServiceKey, listed: bool) {
         if let Some(dns) = &mut self.dns {
-            dns.set(key, listed);
+            dns.set_service_exists(key, listed);
         }
         if listed {
             let groups = self.services.entry(key.namespace().into()).or_default();
@@ -52,7 +52,7 @@ impl ServiceIndex {
     }
 
     /// Records a visible change to a service.
-    pub(super) fn changed(&mut self, key: &ServiceKey) {
+    pub(super) fn on_service_changed(&mut self, key: &ServiceKey) {
         if let Some(dns) = &mut self.dns {
             dns.invalidate(key);
         }
@@ -66,12 +66,16 @@ impl ServiceIndex {
 /// A service is listed if it has an instance, lost its last one less than a minute ago, or was created by an operator.
 impl Registry {
     /// Listed services of a group, sorted by name; `None` if there are none.
-    pub fn listed_in(&self, namespace: &NamespaceId, group: &str) -> Option<&BTreeSet<ServiceKey>> {
+    pub fn listed_services_in_group(
+        &self,
+        namespace: &NamespaceId,
+        group: &str,
+    ) -> Option<&BTreeSet<ServiceKey>> {
         self.listed.groups(namespace)?.get(group)
     }
 
     /// Listed services of a namespace after `after`, sorted by group and name.
-    pub fn listed_after<'a>(
+    pub fn listed_services_after_key<'a>(
         &'a self,
         namespace: &NamespaceId,
         after: Option<&'a ServiceKey>,
@@ -87,14 +91,14 @@ impl Registry {
     }
 
     /// Number of listed services of a namespace.
-    pub fn listed_count_of(&self, namespace: &NamespaceId) -> usize {
+    pub fn listed_count_in_namespace(&self, namespace: &NamespaceId) -> usize {
         let groups = self.listed.groups(namespace).into_iter();
         groups.flat_map(BTreeMap::values).map(BTreeSet::len).sum()
     }
 
     /// Returns the listed services of a namespace from an offset, sorted by group and name. Earlier groups are skipped
     /// without iterating over them.
-    pub fn listed_from<'a>(
+    pub fn listed_services_from_offset<'a>(
         &'a self,
         namespace: &NamespaceId,
         position: usize,
@@ -152,7 +156,7 @@ impl Registry {
     }
 
     /// Number of services that appear in lists.
-    pub fn listed_count(&self) -> usize {
+    pub fn listed_service_count(&self) -> usize {
         self.listed.count
     }
 
@@ -164,7 +168,7 @@ impl Registry {
     /// Updates the index after a service was added, removed or reconfigured.
     pub(in crate::naming) fn update_index(&mut self, key: &ServiceKey) {
         let listed = self.is_listed(key);
-        self.listed.set(key, listed);
+        self.listed.set_listed(key, listed);
     }
 }
 
@@ -183,15 +187,19 @@ mod tests {
         Registry::new(me, StampClock::new(1_000, 0))
     }
 
-    fn add(registry: &mut Registry, service: &ServiceKey, port: u16) {
+    fn add_instance(registry: &mut Registry, service: &ServiceKey, port: u16) {
         let place = Endpoint::new("10.0.0.1", port, "");
         let added = registry.register(0, &Owner::Beats, service, &place, Instance::default(), true);
         assert_eq!(added, Ok(()));
     }
 
-    fn all<'a>(registry: &'a Registry, namespace: &str, after: Option<&'a ServiceKey>) -> Vec<&'a str> {
-        let listed = registry.listed_after(&NamespaceId::new(namespace), after);
-        listed.map(ServiceKey::grouped).collect()
+    fn listed_names<'a>(
+        registry: &'a Registry,
+        namespace: &str,
+        after: Option<&'a ServiceKey>,
+    ) -> Vec<&'a str> {
+        let listed = registry.listed_services_after_key(&NamespaceId::new(namespace), after);
+        listed.map(ServiceKey::grouped_name).collect()
     }
 
     #[test]
@@ -199,25 +207,35 @@ mod tests {
         let mut registry = registry();
         // When sorted by full name, `b-1@@…` would come before `b@@…`.
         for (group, name) in [("b", "y"), ("b-1", "x"), ("b", "x"), ("1", "z"), ("a", "x")] {
-            add(&mut registry, &key("", group, name), 1);
+            add_instance(&mut registry, &key("", group, name), 1);
         }
-        add(&mut registry, &key("dev", "a", "only"), 1);
+        add_instance(&mut registry, &key("dev", "a", "only"), 1);
         let names = ["1@@z", "a@@x", "b@@x", "b@@y", "b-1@@x"];
-        assert_eq!(all(&registry, "", None), names);
+        assert_eq!(listed_names(&registry, "", None), names);
         for (place, name) in names.iter().enumerate() {
             let (group, name) = name.split_once("@@").unwrap();
             let after = key("", group, name);
-            assert_eq!(all(&registry, "", Some(&after)), names[place + 1..]);
-            let from = registry.listed_from(&NamespaceId::default(), place);
-            assert_eq!(from.map(ServiceKey::grouped).collect::<Vec<_>>(), names[place..]);
+            assert_eq!(listed_names(&registry, "", Some(&after)), names[place + 1..]);
+            let from = registry.listed_services_from_offset(&NamespaceId::default(), place);
+            assert_eq!(
+                from.map(ServiceKey::grouped_name).collect::<Vec<_>>(),
+                names[place..]
+            );
         }
-        assert_eq!(all(&registry, "", Some(&key("", "b", "xx"))), names[3..]);
-        assert_eq!(all(&registry, "none", None), [""; 0]);
-        let group = registry.listed_in(&NamespaceId::default(), "b").unwrap();
+        assert_eq!(listed_names(&registry, "", Some(&key("", "b", "xx"))), names[3..]);
+        assert_eq!(listed_names(&registry, "none", None), [""; 0]);
+        let group = registry
+            .listed_services_in_group(&NamespaceId::default(), "b")
+            .unwrap();
         assert_eq!(group.len(), 2);
-        assert_eq!(registry.listed_count(), 6);
-        assert_eq!(registry.listed_count_of(&NamespaceId::default()), 5);
-        assert_eq!(registry.listed_from(&NamespaceId::default(), 5).next(), None);
+        assert_eq!(registry.listed_service_count(), 6);
+        assert_eq!(registry.listed_count_in_namespace(&NamespaceId::default()), 5);
+        assert_eq!(
+            registry
+                .listed_services_from_offset(&NamespaceId::default(), 5)
+                .next(),
+            None
+        );
         let namespaces: Vec<_> = registry.listed_namespaces().collect();
         assert_eq!(namespaces, [NamespaceId::default(), NamespaceId::new("dev")]);
     }
@@ -227,24 +245,36 @@ mod tests {
         let mut registry = registry();
         let (made, used) = (key("", "g", "made"), key("", "g", "used"));
         registry.set_service(0, &made, Some(ServiceMetadata::default()));
-        add(&mut registry, &used, 1);
-        add(&mut registry, &used, 2);
-        add(&mut registry, &used, 2);
-        assert_eq!((registry.listed_count(), registry.instance_count()), (2, 2));
+        add_instance(&mut registry, &used, 1);
+        add_instance(&mut registry, &used, 2);
+        add_instance(&mut registry, &used, 2);
+        assert_eq!(
+            (registry.listed_service_count(), registry.instance_count()),
+            (2, 2)
+        );
         registry.deregister(1, &used, &Endpoint::new("10.0.0.1", 1, ""));
-        assert_eq!((registry.listed_count(), registry.instance_count()), (2, 1));
+        assert_eq!(
+            (registry.listed_service_count(), registry.instance_count()),
+            (2, 1)
+        );
         registry.deregister(1, &used, &Endpoint::new("10.0.0.1", 2, ""));
-        assert_eq!((registry.listed_count(), registry.instance_count()), (2, 0));
-        assert_eq!(registry.kind(&used), None, "it may take either");
+        assert_eq!(
+            (registry.listed_service_count(), registry.instance_count()),
+            (2, 0)
+        );
+        assert_eq!(registry.service_kind(&used), None, "it may take either");
         assert_eq!(registry.listed_kind(&used), Some(Kind::Ephemeral));
-        registry.sweep(60_000);
+        registry.sweep_empty_services(60_000);
         assert!(registry.is_listed(&used));
-        registry.sweep(60_001);
+        registry.sweep_empty_services(60_001);
         assert!(!registry.is_listed(&used));
         registry.deregister(1, &key("", "g", "never"), &Endpoint::new("10.0.0.1", 2, ""));
-        assert_eq!(all(&registry, "", None), ["g@@made"]);
+        assert_eq!(listed_names(&registry, "", None), ["g@@made"]);
         registry.set_service(60_002, &made, None);
-        assert_eq!((registry.listed_count(), all(&registry, "", None)), (0, vec![]));
+        assert_eq!(
+            (registry.listed_service_count(), listed_names(&registry, "", None)),
+            (0, vec![])
+        );
         assert_eq!(registry.listed_namespaces().count(), 0);
     }
 }

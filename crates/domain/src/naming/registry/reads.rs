@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::overlay::Overlay;
+use super::super::overlay::OperatorSettings;
 use super::super::record::Origin;
 use super::super::service::{Entry, InstanceView};
 use super::super::stamp::{LogicalTimes, Stamp};
@@ -24,7 +24,7 @@ impl Registry {
 
     /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the service is
     /// unknown. The view is unchanged as long as the first is unchanged. The second may advance without a change.
-    pub fn version(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
+    pub fn service_stamps(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
         let service = self.services.get(service)?;
         Some((service.content, service.stamp))
     }
@@ -42,7 +42,7 @@ impl Registry {
 
     /// Returns the origin of the winning record of an instance.
     pub fn winning_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
-        Some(self.entry(service, endpoint)?.winner()?.origin)
+        Some(self.entry(service, endpoint)?.winning_record()?.origin)
     }
 
     /// Returns the current logical time, to be sent to peers.
@@ -90,7 +90,11 @@ impl Registry {
 
     /// Scans the next `count` services after `after` in its namespace. Returns those that have instances, and the last
     /// scanned key as a cursor, which is `None` at the end.
-    pub fn populated_after(&self, after: &ServiceKey, count: usize) -> (Vec<ServiceKey>, Option<ServiceKey>) {
+    pub fn scan_populated_services(
+        &self,
+        after: &ServiceKey,
+        count: usize,
+    ) -> (Vec<ServiceKey>, Option<ServiceKey>) {
         let names = self
             .services
             .names()
@@ -112,7 +116,7 @@ impl Registry {
     }
 
     /// Returns the operator settings of a service.
-    pub fn overlay(&self, service: &ServiceKey) -> Option<&Overlay> {
+    pub fn operator_settings(&self, service: &ServiceKey) -> Option<&OperatorSettings> {
         Some(&self.services.get(service)?.overlay)
     }
 
@@ -124,7 +128,7 @@ impl Registry {
     /// as their clients keep them alive, but no new ones are accepted.
     ///
     /// [`Registry::listed_kind`] also covers a service that has just lost its last instance.
-    pub fn kind(&self, service: &ServiceKey) -> Option<Kind> {
+    pub fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         let service = self.services.get(service)?;
         let ephemeral = match service.is_ephemeral() {
             Some(ephemeral) => ephemeral,
@@ -138,7 +142,7 @@ impl Registry {
 
     /// The kind of a listed service, or that of its last instance if it has none left. `None` for any other service.
     pub fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
-        self.kind(service)
+        self.service_kind(service)
             .or_else(|| self.services.get(service).and_then(|service| service.was))
     }
 }

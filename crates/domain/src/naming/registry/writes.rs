@@ -3,12 +3,12 @@
 use crate::model::{Endpoint, ServiceKey};
 
 use super::super::bugs::{Bug, is_bug_enabled};
-use super::super::overlay::Overlay;
+use super::super::overlay::OperatorSettings;
 use super::super::record::{Body, Owner, Record};
 use super::super::service::{Entry, Service};
 use super::super::stamp::{Stamp, StampClock};
 use super::listed::ServiceIndex;
-use super::{Kind, Registry, RegistryEvent, WrongKind};
+use super::{InstanceKindMismatch, Kind, Registry, RegistryEvent};
 
 impl Registry {
     pub(crate) fn entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&Entry> {
@@ -26,18 +26,18 @@ impl Registry {
 
     /// Checks that a service accepts ephemeral instances. A persistent service accepts only updates to its existing
     /// ephemeral instances, which it can have if both kinds were registered concurrently on two nodes
-    /// ([`Registry::kind`]).
-    pub(super) fn expect_ephemeral<'a>(
+    /// ([`Registry::service_kind`]).
+    pub(super) fn check_accepts_ephemeral<'a>(
         &self,
         service: &ServiceKey,
         mut endpoints: impl Iterator<Item = &'a Endpoint>,
-    ) -> Result<(), WrongKind> {
+    ) -> Result<(), InstanceKindMismatch> {
         let is_there = |endpoint: &Endpoint| {
             let seen = self.instance(service, endpoint);
             seen.is_some_and(|seen| seen.ephemeral)
         };
-        match self.kind(service) {
-            Some(Kind::Persistent) if !endpoints.all(is_there) => Err(WrongKind {
+        match self.service_kind(service) {
+            Some(Kind::Persistent) if !endpoints.all(is_there) => Err(InstanceKindMismatch {
                 service: service.clone(),
                 holds: Kind::Persistent,
             }),
@@ -46,7 +46,13 @@ impl Registry {
     }
 
     /// Records client activity without changing anything else.
-    pub(super) fn touch(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint, owner: &Owner) {
+    pub(super) fn record_activity(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        owner: &Owner,
+    ) {
         let me = self.me;
         let entry = self
             .services
@@ -71,12 +77,12 @@ impl Registry {
             .map(Entry::highest_stamp)
             .unwrap_or_default();
         let stamp = self.clocks.records.next_stamp(now_ms, highest);
-        self.write_own(now_ms, service, endpoint, owner, stamp, body);
+        self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
     /// Changes the entry of an instance and emits events if readers see a difference. The new stamp of the service is
     /// then at least `stamp`.
-    pub(in crate::naming) fn edit(
+    pub(in crate::naming) fn edit_entry(
         &mut self,
         now_ms: u64,
         key: &ServiceKey,
@@ -84,8 +90,8 @@ impl Registry {
         stamp: Stamp,
         edit: impl FnOnce(&mut Entry),
     ) {
-        let begun = self.clocks.lists.now(now_ms);
-        let new = || Service::new(key.clone(), now_ms, begun);
+        let started = self.clocks.lists.now(now_ms);
+        let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let mut shown = ViewUpdater {
             listed: &mut self.listed,
@@ -93,13 +99,13 @@ impl Registry {
             clock: &mut self.clocks.lists,
             restamped: (!self.is_alone).then_some(&mut self.restamped),
         };
-        shown.edit(now_ms, service, endpoint, stamp, edit);
+        shown.edit_entry(now_ms, service, endpoint, stamp, edit);
     }
 
     /// Raises the stamp of a service after a visible change and emits the event.
     pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
         if let Some(service) = self.services.get_mut(key) {
-            self.listed.changed(key);
+            self.listed.on_service_changed(key);
             let restamped = (!self.is_alone).then_some(&mut self.restamped);
             self.events.push(bump_stamp(
                 &mut self.clocks.lists,
@@ -120,12 +126,12 @@ impl Registry {
     /// Removes the services of a bucket that have been empty since `before_ms` or longer and have no settings.
     pub(in crate::naming) fn remove_empty_services(&mut self, bucket: usize, before_ms: u64) {
         let listed = &mut self.listed;
-        self.services.retain_in(bucket, |service| {
+        self.services.retain_in_bucket(bucket, |service| {
             let idle = service.empty_since.is_some_and(|since| since <= before_ms);
             if idle && service.was.take().is_some() {
-                listed.set(&service.key, service.is_listed());
+                listed.set_listed(&service.key, service.is_listed());
             }
-            !idle || !service.entries.is_empty() || service.overlay != Overlay::default()
+            !idle || !service.entries.is_empty() || service.overlay != OperatorSettings::default()
         });
     }
 }
@@ -141,8 +147,8 @@ pub(in crate::naming) struct ViewUpdater<'a> {
 }
 
 impl ViewUpdater<'_> {
-    /// Changes the entry of an instance and emits events if readers see a difference; see [`Registry::edit`].
-    pub(in crate::naming) fn edit(
+    /// Changes the entry of an instance and emits events if readers see a difference; see [`Registry::edit_entry`].
+    pub(in crate::naming) fn edit_entry(
         &mut self,
         now_ms: u64,
         service: &mut Service,
@@ -152,7 +158,7 @@ impl ViewUpdater<'_> {
     ) {
         let (was_empty, instances) = (service.empty_since.is_some(), service.live);
         let all_bytes = &mut self.listed.entry_bytes;
-        let edited = service.edit(endpoint, now_ms, |entry| {
+        let edited = service.edit_entry(endpoint, now_ms, |entry| {
             *all_bytes -= entry.bytes();
             edit(entry);
             *all_bytes += entry.bytes();
@@ -169,10 +175,10 @@ impl ViewUpdater<'_> {
             _ => {}
         }
         if was_empty != is_empty {
-            self.listed.set(&service.key, service.is_listed());
+            self.listed.set_listed(&service.key, service.is_listed());
         }
         if edited.differs {
-            self.listed.changed(&service.key);
+            self.listed.on_service_changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
                 .push(bump_stamp(self.clock, now_ms, service, stamp, restamped));

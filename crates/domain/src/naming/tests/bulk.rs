@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn fill(registry: &mut Registry, owner: &Owner, count: usize) {
+fn register_instances(registry: &mut Registry, owner: &Owner, count: usize) {
     for number in 0..count {
         let name = format!("s{}", number / 10);
         register(registry, 0, owner, &name, (number % 10) as u16 + 1);
@@ -11,35 +11,35 @@ fn fill(registry: &mut Registry, owner: &Owner, count: usize) {
 
 #[test]
 fn large_origin_is_dropped_incrementally_and_not_advertised() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
-    fill(&mut a, &connection("c"), 5_000);
-    send(1, &a, &mut b);
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    register_instances(&mut a, &connection("c"), 5_000);
+    replicate_changes(1, &a, &mut b);
     let mut steps = 0;
-    while b.drop_origin(2, ME) == DropProgress::More {
+    while b.drop_origin(2, LOCAL_ORIGIN) == DropProgress::More {
         steps += 1;
         assert_eq!(
-            b.floor_of(ME),
+            b.complete_revision(LOCAL_ORIGIN),
             Revision::default(),
             "nobody takes what is left for all there is"
         );
-        assert_eq!(b.bucket(ME, 0, None).through, Revision::default());
+        assert_eq!(b.bucket_page(LOCAL_ORIGIN, 0, None).through, Revision::default());
     }
     assert!((3..=5).contains(&steps), "{steps} steps");
     assert_eq!(b.origins().count(), 0);
     assert_eq!(b.instance_count(), 0);
-    assert!(!b.take_restamped().is_empty());
+    assert!(!b.take_changed_stamps().is_empty());
 }
 
 #[test]
 fn origin_recovering_during_drop_is_fully_resynced() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
-    fill(&mut a, &connection("c"), 3_000);
-    send(1, &a, &mut b);
-    assert_eq!(b.drop_origin(2, ME), DropProgress::More);
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    register_instances(&mut a, &connection("c"), 3_000);
+    replicate_changes(1, &a, &mut b);
+    assert_eq!(b.drop_origin(2, LOCAL_ORIGIN), DropProgress::More);
     // The changes are sent as to a peer that has no records yet.
-    assert!(send(3, &a, &mut b));
+    assert!(replicate_changes(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
-    while b.drop_origin(4, ME) == DropProgress::More {}
+    while b.drop_origin(4, LOCAL_ORIGIN) == DropProgress::More {}
     assert_eq!(
         b.instance_count(),
         0,
@@ -49,26 +49,26 @@ fn origin_recovering_during_drop_is_fully_resynced() {
 
 #[test]
 fn tombstone_hiding_record_survives_bulk_drop() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
-    fill(&mut a, &connection("c"), 2_000);
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    register_instances(&mut a, &connection("c"), 2_000);
     register(&mut b, 0, &connection("d"), "covered", 1);
-    send(1, &b, &mut a);
-    a.deregister(2, &service("covered"), &at(1));
-    send(3, &a, &mut b);
-    let known = b.floor_of(ME);
-    let mut dropped = b.drop_origin(4, ME);
+    replicate_changes(1, &b, &mut a);
+    a.deregister(2, &service("covered"), &endpoint_with_port(1));
+    replicate_changes(3, &a, &mut b);
+    let known = b.complete_revision(LOCAL_ORIGIN);
+    let mut dropped = b.drop_origin(4, LOCAL_ORIGIN);
     while dropped == DropProgress::More {
-        dropped = b.drop_origin(4, ME);
+        dropped = b.drop_origin(4, LOCAL_ORIGIN);
     }
     assert_eq!(dropped, DropProgress::Covering);
-    assert_eq!(b.origins().collect::<Vec<_>>(), [(ME, known, 1)]);
+    assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
     assert_eq!(visible_instances(&b, "covered"), []);
 }
 
 #[test]
 fn many_deadlines_are_processed_incrementally() {
-    let mut registry = registry(ME);
-    fill(&mut registry, &Owner::Beats, 2_500);
+    let mut registry = registry(LOCAL_ORIGIN);
+    register_instances(&mut registry, &Owner::Beats, 2_500);
     let mut steps = 1;
     while registry.tick(15_000) {
         steps += 1;
@@ -80,12 +80,12 @@ fn many_deadlines_are_processed_incrementally() {
 
 #[test]
 fn deadline_renewal_applies_only_to_existing_visible_instances() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &Owner::Beats, "s", 1);
     register(&mut a, 0, &Owner::Beats, "s", 2);
-    send(1, &a, &mut b);
-    b.deregister(2, &service("s"), &at(2));
-    send(3, &b, &mut a);
+    replicate_changes(1, &a, &mut b);
+    b.deregister(2, &service("s"), &endpoint_with_port(2));
+    replicate_changes(3, &b, &mut a);
     a.renew_deadlines(10_000);
     register(&mut a, 12_000, &Owner::Beats, "s", 3);
     let tick_until = |a: &mut Registry, to_ms: u64| {
@@ -97,19 +97,19 @@ fn deadline_renewal_applies_only_to_existing_visible_instances() {
     assert_eq!(visible_instances(&a, "s"), [(1, true), (3, true)]);
     tick_until(&mut a, 25_100);
     assert_eq!(visible_instances(&a, "s"), [(1, false), (3, true)]);
-    assert_eq!(a.own_records(), 3);
+    assert_eq!(a.own_record_count(), 3);
     tick_until(&mut a, 30_100);
-    assert_eq!(a.own_records(), 2, "what is covered has no client");
+    assert_eq!(a.own_record_count(), 2, "what is covered has no client");
     tick_until(&mut a, 40_100);
     assert_eq!(visible_instances(&a, "s"), [(3, false)]);
 }
 
 #[test]
 fn large_connection_is_removed_incrementally() {
-    let mut registry = registry(ME);
-    fill(&mut registry, &connection("c"), 25);
+    let mut registry = registry(LOCAL_ORIGIN);
+    register_instances(&mut registry, &connection("c"), 25);
     let id = Arc::from("c");
-    assert!(registry.disconnect_some(1, &id, 10));
+    assert!(registry.disconnect_incrementally(1, &id, 10));
     assert_eq!(
         (
             registry.instance_count(),
@@ -117,24 +117,24 @@ fn large_connection_is_removed_incrementally() {
         ),
         (15, 15)
     );
-    assert!(registry.disconnect_some(1, &id, 10));
-    assert!(!registry.disconnect_some(1, &id, 10));
+    assert!(registry.disconnect_incrementally(1, &id, 10));
+    assert!(!registry.disconnect_incrementally(1, &id, 10));
     assert_eq!(
         (registry.instance_count(), registry.connection_counts()),
         (0, (0, 0))
     );
-    assert!(!registry.disconnect_some(1, &id, 10));
+    assert!(!registry.disconnect_incrementally(1, &id, 10));
 }
 
 #[test]
 fn memory_is_released_after_burst() {
-    let mut registry = registry(ME);
-    fill(&mut registry, &connection("stays"), 100);
+    let mut registry = registry(LOCAL_ORIGIN);
+    register_instances(&mut registry, &connection("stays"), 100);
     for number in 0..20_000u16 {
         let owner = connection(&format!("c{number}"));
         register(&mut registry, 0, &owner, "burst", number);
     }
-    fill(&mut registry, &connection("late"), 100);
+    register_instances(&mut registry, &connection("late"), 100);
     let room = registry.own.capacity();
     assert!(room >= 20_200, "{room}");
     for number in 0..20_000u16 {
@@ -149,10 +149,10 @@ fn memory_is_released_after_burst() {
     registry.disconnect(2, &Arc::from("late"));
     assert_eq!(registry.own.capacity(), 4_096);
     assert!(registry.connections.capacity() < 100);
-    fill(&mut registry, &connection("again"), 100);
+    register_instances(&mut registry, &connection("again"), 100);
     assert_eq!(
         (
-            registry.own_records(),
+            registry.own_record_count(),
             registry.instance_count_of_connection("stays"),
             registry.instance_count_of_connection("again")
         ),
@@ -162,47 +162,51 @@ fn memory_is_released_after_burst() {
 
 #[test]
 fn paged_bucket_sync_tolerates_concurrent_changes() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
-    let bucket = bucket_of(&service("s"));
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let bucket = bucket_index(&service("s"));
     for port in (2..40).step_by(2) {
         register(&mut a, 0, &connection("c"), "s", port);
     }
     register(&mut a, 0, &connection("d"), "s", 10);
     copy_bucket(1, &a, &mut b, bucket);
-    assert_eq!(b.digest_of(ME), Some(a.own_digest()));
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.own_digest()));
     // Instances are removed before the first page and after the last one, and added anywhere.
     for port in [2, 20, 38] {
-        a.deregister_grpc(2, &"c".into(), &service("s"), &at(port));
+        a.deregister_grpc(2, &"c".into(), &service("s"), &endpoint_with_port(port));
     }
     for port in [1, 9, 39] {
         register(&mut a, 2, &connection("c"), "s", port);
     }
-    let first = a.bucket(ME, bucket, None);
-    let mut after = first.next_after().cloned();
+    let first = a.bucket_page(LOCAL_ORIGIN, bucket, None);
+    let mut after = first.next_page_cursor().cloned();
     assert!(after.is_some());
-    b.replace(3, first).unwrap();
+    b.apply_bucket_page(3, first).unwrap();
     // Instances change between two pages, both before and after the part that was already sent.
-    a.deregister_grpc(4, &"c".into(), &service("s"), &at(1));
-    a.deregister_grpc(4, &"c".into(), &service("s"), &at(30));
+    a.deregister_grpc(4, &"c".into(), &service("s"), &endpoint_with_port(1));
+    a.deregister_grpc(4, &"c".into(), &service("s"), &endpoint_with_port(30));
     let through = a.newest_revision();
     while let Some(behind) = after {
-        let page = a.bucket(ME, bucket, Some(&behind));
-        after = page.next_after().cloned();
-        b.replace(5, page).unwrap();
+        let page = a.bucket_page(LOCAL_ORIGIN, bucket, Some(&behind));
+        after = page.next_page_cursor().cloned();
+        b.apply_bucket_page(5, page).unwrap();
     }
-    assert_ne!(b.digest_of(ME), Some(a.own_digest()), "the first page is older");
+    assert_ne!(
+        b.origin_digest(LOCAL_ORIGIN),
+        Some(a.own_digest()),
+        "the first page is older"
+    );
     copy_bucket(6, &a, &mut b, bucket);
-    b.finish_full_sync(ME, through);
-    assert_eq!(b.digest_of(ME), Some(a.own_digest()));
+    b.finish_full_sync(LOCAL_ORIGIN, through);
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.own_digest()));
 }
 
 #[test]
 fn replicated_records_use_capacity_and_are_never_rejected() {
-    let (mut a, mut b) = (registry(ME), registry(OTHER));
-    fill(&mut a, &connection("c"), 100);
+    let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    register_instances(&mut a, &connection("c"), 100);
     b.set_bytes_max(a.bytes() / 2);
     assert!(b.remaining_capacity(0) >= 50);
-    send(1, &a, &mut b);
+    replicate_changes(1, &a, &mut b);
     assert_eq!((b.instance_count(), b.bytes()), (100, a.bytes()));
     assert_eq!((b.remaining_capacity(0), b.remaining_capacity(3)), (0, 3));
     register(&mut b, 2, &connection("d"), "s0", 99);
@@ -211,20 +215,27 @@ fn replicated_records_use_capacity_and_are_never_rejected() {
         2,
         "only own records count for the minimum"
     );
-    while b.drop_origin(3, ME) == DropProgress::More {}
+    while b.drop_origin(3, LOCAL_ORIGIN) == DropProgress::More {}
     assert!(b.remaining_capacity(0) > 20);
 }
 
 #[test]
 fn metadata_counts_towards_memory_while_instance_exists() {
-    let mut a = registry(ME);
+    let mut a = registry(LOCAL_ORIGIN);
     register(&mut a, 0, &Owner::Beats, "s", 1);
     let before = a.bytes();
     let described = Instance {
         metadata: [("methods", "m".repeat(1_000).as_str())].into_iter().collect(),
         ..Instance::default()
     };
-    let registered = a.register(0, &connection("c"), &service("s"), &at(2), described, true);
+    let registered = a.register(
+        0,
+        &connection("c"),
+        &service("s"),
+        &endpoint_with_port(2),
+        described,
+        true,
+    );
     assert_eq!(registered, Ok(()));
     assert!(a.bytes() > before + 1_400);
     a.disconnect(1, &"c".into());

@@ -3,7 +3,7 @@
 use raft::Index;
 
 use super::{ApplyError, PendingChanges, allocate_ids};
-use crate::config::batch::{self, DecidedStep, Step};
+use crate::config::batch::{self, Step, ValidatedStep};
 use crate::state::State;
 use crate::state::outcome::Outcome;
 
@@ -15,9 +15,9 @@ impl State {
         steps: &[Step],
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let decided = batch::decide(
+        let decided = batch::evaluate_batch(
             steps,
-            |key| self.current(pending, key),
+            |key| self.current_config_versions(pending, key),
             |position| allocate_ids(index, position as u64),
         );
         let decided = match decided {
@@ -28,13 +28,13 @@ impl State {
             }
         };
         let count = u32::try_from(decided.len()).unwrap_or(u32::MAX);
-        for DecidedStep {
+        for ValidatedStep {
             before,
             edit,
             authorship,
         } in decided
         {
-            self.store(pending, before, edit, authorship, index)?;
+            self.store_config_change(pending, before, edit, authorship, index)?;
         }
         Ok(Outcome::ConfigsChanged(count))
     }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
-use crate::follow::{FollowRejection, RegistryId, SyncEdit, SyncKey, SyncRecord, SyncTask};
-use crate::naming::Replicated;
+use crate::follow::{RegistryId, SyncEdit, SyncEditRejection, SyncKey, SyncRecord, SyncTask};
+use crate::naming::ReplicatedNamingValue;
 use crate::state::Feature;
 use crate::state::State;
 use crate::state::outcome::Outcome;
 use crate::state::rows::{follow as rows, naming};
 
 impl State {
-    pub(super) fn edit_follow(
+    pub(super) fn apply_sync_edit(
         &self,
         pending: &mut PendingChanges,
         edit: SyncEdit,
@@ -24,7 +24,7 @@ impl State {
         if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
                 if let Err(refusal) =
-                    before.check_replacement(&task, Feature::SyncOptions.is_enabled_at(self.level))
+                    before.check_replacement(&task, Feature::SyncOptions.is_enabled_at_level(self.level))
                 {
                     return Ok(Outcome::FollowRefused(refusal));
                 }
@@ -35,15 +35,15 @@ impl State {
         }
         let Some((mut task, report)) = before else {
             let is_base = |(_, note): &(SyncKey, Option<SyncRecord>)| {
-                note.is_none_or(|note| note.registry() != RegistryId::FOLLOWED)
+                note.is_none_or(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)
             };
             return match edit {
                 SyncEdit::Note(notes)
-                    if Feature::SyncBase.is_enabled_at(self.level) && notes.iter().all(is_base) =>
+                    if Feature::SyncBase.is_enabled_at_level(self.level) && notes.iter().all(is_base) =>
                 {
                     put_sync_records(pending, notes)
                 }
-                _ => Ok(Outcome::FollowRefused(FollowRejection::Nothing)),
+                _ => Ok(Outcome::FollowRefused(SyncEditRejection::Nothing)),
             };
         };
         match edit {
@@ -61,21 +61,26 @@ impl State {
             SyncEdit::Copy(copies) => {
                 for (service, endpoint, set) in copies {
                     let key = naming::endpoint_key(&service, &endpoint);
-                    pending.write(rows::COPIES, key, set.as_ref().map(naming::instance))?;
-                    let copy = Replicated::Copy {
+                    pending.write(
+                        rows::SYNCED_INSTANCES,
+                        key,
+                        set.as_ref().map(naming::encode_instance),
+                    )?;
+                    let copy = ReplicatedNamingValue::Copy {
                         service,
                         endpoint,
                         set,
                     };
-                    pending.emit(copy, index);
+                    pending.emit_naming_event(copy, index);
                 }
             }
             SyncEdit::End => {
                 // Since level 5, the sync records outlive the task and serve as the sync base.
-                let notes = (!Feature::SyncBase.is_enabled_at(self.level)).then_some(rows::SYNC_RECORDS);
-                for table in notes.into_iter().chain([rows::COPIES]) {
-                    if pending.naming.any(&self.tables, table, &[])? {
-                        return Ok(Outcome::FollowRefused(FollowRejection::NotEmpty));
+                let notes =
+                    (!Feature::SyncBase.is_enabled_at_level(self.level)).then_some(rows::SYNC_RECORDS);
+                for table in notes.into_iter().chain([rows::SYNCED_INSTANCES]) {
+                    if pending.naming.has_key_with_prefix(&self.tables, table, &[])? {
+                        return Ok(Outcome::FollowRefused(SyncEditRejection::NotEmpty));
                     }
                 }
                 pending.write(rows::SYNC_TASK, rows::task_key(), None)?;
@@ -94,14 +99,18 @@ fn put_sync_records(
         pending.write(
             rows::SYNC_RECORDS,
             rows::sync_record_key(&about),
-            note.as_ref().map(rows::sync_record),
+            note.as_ref().map(rows::encode_sync_record),
         )?;
     }
     Ok(Outcome::FollowDone)
 }
 
 fn put_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Result<Outcome, ApplyError> {
-    pending.write(rows::SYNC_TASK, rows::task_key(), Some(rows::task(task, report)))?;
+    pending.write(
+        rows::SYNC_TASK,
+        rows::task_key(),
+        Some(rows::encode_task(task, report)),
+    )?;
     pending.followed = Some(Some(Arc::new(task.clone())));
     Ok(Outcome::FollowDone)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
-use crate::lock::{Edit, LOCKS_MAX, Lock, LockKey, LockOutcome, LockRejection};
+use crate::lock::{LOCKS_MAX, Lock, LockEdit, LockKey, LockOutcome, LockRejection};
 use crate::state::State;
 use crate::state::event::Event;
 use crate::state::rows::lock as rows;
@@ -14,11 +14,11 @@ impl State {
     pub(super) fn edit_lock(
         &mut self,
         pending: &mut PendingChanges,
-        edit: Edit,
+        edit: LockEdit,
         index: Index,
     ) -> Result<LockOutcome, ApplyError> {
         match edit {
-            Edit::Acquire {
+            LockEdit::Acquire {
                 lock: key,
                 asker,
                 lease_ms,
@@ -26,22 +26,22 @@ impl State {
             } => self.change_lock(pending, &key, index, |lock| {
                 lock.acquire(key.kind, asker, lease_ms, wait_ms, index.0)
             }),
-            Edit::Release { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
+            LockEdit::Release { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
                 lock.release(key.kind, &owner, index.0)
             }),
-            Edit::Renew {
+            LockEdit::Renew {
                 lock: key,
                 asker,
                 lease_ms,
             } => self.change_lock(pending, &key, index, |lock| lock.renew(asker, lease_ms, index.0)),
-            Edit::Leave { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
-                lock.leave(&owner, index.0);
+            LockEdit::Leave { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
+                lock.cancel_wait(&owner, index.0);
                 LockOutcome::Done
             }),
-            Edit::End(ends) => {
+            LockEdit::End(ends) => {
                 for (key, since) in ends {
                     let _done = self.change_lock(pending, &key, index, |lock| {
-                        lock.end(since, index.0);
+                        lock.expire(since, index.0);
                         LockOutcome::Done
                     })?;
                 }
@@ -69,7 +69,7 @@ impl State {
             return Ok(LockOutcome::Refused(LockRejection::TooMany));
         }
         self.locks = self.locks + usize::from(before.is_unused()) - usize::from(lock.is_unused());
-        let row = (!lock.is_unused()).then(|| rows::lock(&lock));
+        let row = (!lock.is_unused()).then(|| rows::encode_lock(&lock));
         pending.write(rows::LOCKS, row_key, row)?;
         pending.done.events.push(Event::LockChanged {
             key: key.clone(),

@@ -31,7 +31,7 @@ impl State {
         pending.digest += digest(namespaces).unwrap_or_default();
         match namespaces.get(id) {
             Some(row) => {
-                let row = rows::namespace(row);
+                let row = rows::encode_namespace(row);
                 pending.batch.put(rows::NAMESPACES, id.as_str().as_bytes(), row);
             }
             None => pending.batch.delete(rows::NAMESPACES, id.as_str().as_bytes()),

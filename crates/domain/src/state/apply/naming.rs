@@ -13,8 +13,8 @@ use storage::{StorageError, Table, Tables};
 use super::{ApplyError, PendingChanges};
 use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, InstanceOverride, OverridePatch, Replicated, ServiceMetadata, ServiceRejection,
-    StoredInstance,
+    ClusterMetadata, InstanceOverride, OverridePatch, ReplicatedNamingValue, ServiceMetadata,
+    ServiceRejection, StoredInstance,
 };
 use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
@@ -54,7 +54,12 @@ impl RowCache {
     }
 
     /// Returns whether any key begins with `prefix`; stops at the first one.
-    pub(super) fn any(&self, tables: &Tables, table: Table, prefix: &[u8]) -> Result<bool, StorageError> {
+    pub(super) fn has_key_with_prefix(
+        &self,
+        tables: &Tables,
+        table: Table,
+        prefix: &[u8],
+    ) -> Result<bool, StorageError> {
         if self.rows_with_prefix(table, prefix).any(|(_, row)| row.is_some()) {
             return Ok(true);
         }
@@ -109,7 +114,7 @@ impl PendingChanges {
         Ok(())
     }
 
-    pub(super) fn emit(&mut self, change: Replicated, index: Index) {
+    pub(super) fn emit_naming_event(&mut self, change: ReplicatedNamingValue, index: Index) {
         self.done.events.push(Event::NamingChanged { change, index });
     }
 }
@@ -165,7 +170,9 @@ impl State {
                 endpoints,
                 patch,
             } => self.put_overrides(pending, &service, endpoints, &patch, index),
-            NamingCommand::Sweep { services, overrides } => self.sweep(pending, services, overrides, index),
+            NamingCommand::Sweep { services, overrides } => {
+                self.sweep_unused_settings(pending, services, overrides, index)
+            }
         }
     }
 
@@ -189,7 +196,7 @@ impl State {
         pending.write(
             rows::SWITCHES,
             key.to_vec(),
-            (!is_removal).then(|| rows::switch(&value)),
+            (!is_removal).then(|| rows::encode_switch(&value)),
         )?;
         let documents = pending
             .documents
@@ -294,10 +301,10 @@ impl State {
         // index and skips services that have changed.
         write_service(pending, service.clone(), settings, index)?;
         let key = rows::cluster_key(&service, &cluster);
-        pending.write(rows::CLUSTERS, key, Some(rows::cluster(&set)))?;
+        pending.write(rows::CLUSTERS, key, Some(rows::encode_cluster(&set)))?;
         let set = Some(set);
-        pending.emit(
-            Replicated::Cluster {
+        pending.emit_naming_event(
+            ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
                 set,
@@ -324,17 +331,17 @@ impl State {
             if patch.over_ms.is_some_and(|now_ms| !is_over(now_ms)) {
                 continue;
             }
-            let mut after = before.patched(patch);
+            let mut after = before.with_patch(patch);
             // An instance that is brought back online reverts to its registered state, so its application can disable
             // it again.
             let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
-            if Feature::InstanceRelease.is_enabled_at(self.level)
+            if Feature::InstanceRelease.is_enabled_at_level(self.level)
                 && is_put_back
                 && !may_be_stored_disabled(pending, service, &endpoint)?
             {
                 after.enabled = None;
             }
-            if after.text_bytes() > OVERRIDE_METADATA_BYTES_MAX {
+            if after.metadata_bytes() > OVERRIDE_METADATA_BYTES_MAX {
                 return Ok(Outcome::NamingRefused(ServiceRejection::TooLarge));
             }
             patched.push((endpoint, after));
@@ -346,7 +353,7 @@ impl State {
         Ok(Outcome::NamingDone)
     }
 
-    fn sweep(
+    fn sweep_unused_settings(
         &self,
         pending: &mut PendingChanges,
         services: Vec<(ServiceKey, Index)>,
@@ -394,8 +401,8 @@ impl State {
             let (service, cluster) = rows::read_cluster_key(&key)?;
             let (cluster, set) = (Arc::from(cluster), None);
             pending.write(rows::CLUSTERS, key, None)?;
-            pending.emit(
-                Replicated::Cluster {
+            pending.emit_naming_event(
+                ReplicatedNamingValue::Cluster {
                     service,
                     cluster,
                     set,
@@ -405,13 +412,15 @@ impl State {
         }
         pending.write(rows::SERVICES, service.as_bytes().to_vec(), None)?;
         let (service, set) = (service.clone(), None);
-        pending.emit(Replicated::Service { service, set }, index);
+        pending.emit_naming_event(ReplicatedNamingValue::Service { service, set }, index);
         Ok(())
     }
 
     fn has_instances(&self, pending: &PendingChanges, service: &ServiceKey) -> Result<bool, ApplyError> {
         let parts = rows::service_key_prefix(service);
-        Ok(pending.naming.any(&self.tables, rows::INSTANCES, &parts)?)
+        Ok(pending
+            .naming
+            .has_key_with_prefix(&self.tables, rows::INSTANCES, &parts)?)
     }
 
     fn service(
@@ -454,9 +463,9 @@ fn write_service(
     index: Index,
 ) -> Result<(), StorageError> {
     let key = service.as_bytes().to_vec();
-    pending.write(rows::SERVICES, key, Some(rows::service(&set, index)))?;
+    pending.write(rows::SERVICES, key, Some(rows::encode_service(&set, index)))?;
     let set = Some(set);
-    pending.emit(Replicated::Service { service, set }, index);
+    pending.emit_naming_event(ReplicatedNamingValue::Service { service, set }, index);
     Ok(())
 }
 
@@ -468,9 +477,9 @@ fn write_instance(
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    pending.write(rows::INSTANCES, key, set.as_ref().map(rows::instance))?;
-    pending.emit(
-        Replicated::Instance {
+    pending.write(rows::INSTANCES, key, set.as_ref().map(rows::encode_instance))?;
+    pending.emit_naming_event(
+        ReplicatedNamingValue::Instance {
             service,
             endpoint,
             set,
@@ -488,10 +497,10 @@ fn write_override(
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    let row = set.as_ref().map(|set| rows::instance_override(set, index));
+    let row = set.as_ref().map(|set| rows::encode_instance_override(set, index));
     pending.write(rows::OVERRIDES, key, row)?;
-    pending.emit(
-        Replicated::Override {
+    pending.emit_naming_event(
+        ReplicatedNamingValue::Override {
             service,
             endpoint,
             set,
@@ -509,7 +518,10 @@ fn may_be_stored_disabled(
     endpoint: &Endpoint,
 ) -> Result<bool, ApplyError> {
     let key = rows::endpoint_key(service, endpoint);
-    if pending.read(crate::kinds::tables::COPIES, key.clone())?.is_some() {
+    if pending
+        .read(crate::kinds::tables::SYNCED_INSTANCES, key.clone())?
+        .is_some()
+    {
         return Ok(true);
     }
     let persistent = pending

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
-use crate::access::{Directory, Edit as AccessEdit};
+use crate::access::{Directory, DirectoryEdit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::batch::{BatchStepError, Expected, Step};
+use crate::config::batch::{BatchStepError, Step, StepPrecondition};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
-    Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Phase, Proposal, ProposalError, ProposedChange,
+    Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
     ProposedRules, PublishedVersion, Rules,
 };
 use crate::state::command::{Author, AuthorType, Command, ProposalEdit};
@@ -32,17 +32,19 @@ pub(super) enum Approval {
 
 impl Rules {
     /// Whether a command would change an object that a rule protects.
-    pub fn require_approval_for(&self, command: &Command) -> bool {
+    pub fn command_requires_approval(&self, command: &Command) -> bool {
         match command {
-            Command::ConfigPut(publish) => self.needed(&publish.key) > 0,
-            Command::ConfigRemove(removal) => self.needed(&removal.key) > 0,
-            Command::ConfigRemoveBatch { configs, .. } => configs.iter().any(|(key, _)| self.needed(key) > 0),
-            Command::ConfigBatch(steps) => steps.iter().any(|step| self.needed(step.key()) > 0),
-            Command::Resource(put) => self.needed_for_resource(&put.key) > 0,
-            Command::NamespaceDelete(id) => self.requires_approval_in(id),
+            Command::ConfigPut(publish) => self.required_approvals(&publish.key) > 0,
+            Command::ConfigRemove(removal) => self.required_approvals(&removal.key) > 0,
+            Command::ConfigRemoveBatch { configs, .. } => {
+                configs.iter().any(|(key, _)| self.required_approvals(key) > 0)
+            }
+            Command::ConfigBatch(steps) => steps.iter().any(|step| self.required_approvals(step.key()) > 0),
+            Command::Resource(put) => self.required_approvals_for_resource(&put.key) > 0,
+            Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(wanted) => {
-                    !self.are_preserved_by(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+                    !self.is_replacement_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
                 }
                 _ => false,
             },
@@ -60,7 +62,7 @@ impl State {
         command: &mut Command,
         author: Option<&Author>,
     ) -> Approval {
-        if !self.rules.require_approval_for(command) {
+        if !self.rules.command_requires_approval(command) {
             return Approval::Needless;
         }
         let Some(author) = author else {
@@ -95,7 +97,7 @@ impl State {
     ) -> Answer {
         match &pending.access {
             Some(access) => question(access),
-            None => question(&self.reader.access()),
+            None => question(&self.reader.access_directory()),
         }
     }
 
@@ -107,7 +109,7 @@ impl State {
         now_ms: i64,
         question: impl FnOnce(ApprovalContext<'_>) -> Answer,
     ) -> Answer {
-        let has_ids = Feature::ProposalChecks.is_enabled_at(self.level);
+        let has_ids = Feature::ProposalChecks.is_enabled_at_level(self.level);
         self.query_directory(pending, |directory| {
             question(ApprovalContext {
                 directory,
@@ -126,7 +128,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let (created, account) = self.query_approvers(pending, author.now_ms, |people| {
             let user = people.directory.user(&author.user);
-            (user.map(|user| user.created), people.account(&author.user))
+            (user.map(|user| user.created), people.account_id(&author.user))
         });
         let login = pending.read(rows::CREDENTIAL_INDEXES, author.user.clone().into_bytes())?;
         let who = Actor {
@@ -134,11 +136,13 @@ impl State {
             account,
             address: &author.address,
             is_person: author.standing == AuthorType::Person && created.is_some(),
-            since: created.max(login.map(rows::read_index)).unwrap_or_default(),
+            since: created
+                .max(login.map(rows::read_credential_index))
+                .unwrap_or_default(),
             now_ms: author.now_ms,
         };
-        let mut configs = edit.proposed();
-        if Feature::ProposalChecks.is_enabled_at(self.level) && edit.resource.is_none() {
+        let mut configs = edit.proposed_changes();
+        if Feature::ProposalChecks.is_enabled_at_level(self.level) && edit.resource.is_none() {
             for one in &mut configs {
                 one.old_attributes = self.attributes_md5(pending, one);
             }
@@ -148,7 +152,7 @@ impl State {
             steps,
             resource,
         } = edit;
-        let texts = rows::contents(&steps, resource.as_deref());
+        let texts = rows::encode_contents(&steps, resource.as_deref());
         let Edit::Open {
             reason, rules, time, ..
         } = edit
@@ -163,7 +167,7 @@ impl State {
         }
         let mut proposal = Proposal::open(index.0, reason, configs, who);
         if let Some(wanted) = &rules {
-            let present = self.rules.of(&NamespaceId::new(&wanted.namespace_id));
+            let present = self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id));
             proposal.old_rules = present.to_vec();
         }
         proposal.rules = rules;
@@ -180,7 +184,10 @@ impl State {
         pending: &PendingChanges,
         proposed: &ProposedChange,
     ) -> Option<PublishedVersion> {
-        PublishedVersion::of(&self.current(pending, &proposed.key()), &proposed.gray_name)
+        PublishedVersion::from_stored_versions(
+            &self.current_config_versions(pending, &proposed.key()),
+            &proposed.gray_name,
+        )
     }
 
     fn attributes_md5(&self, pending: &PendingChanges, proposed: &ProposedChange) -> String {
@@ -196,11 +203,14 @@ impl State {
         who: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let id = edit.of().0.unwrap_or_default();
+        let id = edit.target_id_and_revision().0.unwrap_or_default();
         let Some(mut proposal) = read_proposal(pending, id)? else {
             return Ok(Outcome::ProposalRefused(ProposalError::Missing));
         };
-        let (due_ms, was_open) = (proposal.due_ms(), proposal.phase == Phase::Open);
+        let (due_ms, was_open) = (
+            proposal.scheduled_time_ms(),
+            proposal.phase == ProposalStatus::Open,
+        );
         let has_texts = !configs.is_empty();
         // Later proposals are based on these configs. Revising the contents requires only read permission, so it must
         // not affect them.
@@ -222,7 +232,7 @@ impl State {
                 reason,
                 time,
                 ..
-            } => proposal.check(Some(revision)).map(|()| {
+            } => proposal.check_open_revision(Some(revision)).map(|()| {
                 proposal.reason = reason;
                 proposal.configs = configs;
                 proposal.add_editor(who);
@@ -230,10 +240,10 @@ impl State {
             }),
             Edit::Approve { revision, .. } => {
                 let may_write = self.query_approvers(pending, who.now_ms, |people| {
-                    proposal.may_be_published_by(who.name, people)
+                    proposal.has_publish_permission(who.name, people)
                 });
                 proposal
-                    .check(Some(revision))
+                    .check_open_revision(Some(revision))
                     .and_then(|()| proposal.approve(who, may_write))
             }
             edit => apply_proposal_edit(&mut proposal, edit, who, index),
@@ -245,9 +255,9 @@ impl State {
             pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(texts))?;
         }
         self.store_proposal(pending, &mut proposal, was_open)?;
-        if let Some(due_ms) = due_ms
-            .filter(|_| Feature::ProposalChecks.is_enabled_at(self.level) && proposal.schedule.is_none())
-        {
+        if let Some(due_ms) = due_ms.filter(|_| {
+            Feature::ProposalChecks.is_enabled_at_level(self.level) && proposal.schedule.is_none()
+        }) {
             proposal.configs = timed_configs;
             self.rebase_later_proposals(pending, &proposal, due_ms)?;
         }
@@ -262,9 +272,9 @@ impl State {
         pending.write(
             rows::PROPOSALS,
             rows::key(proposal.id),
-            Some(rows::proposal(proposal)),
+            Some(rows::encode_proposal(proposal)),
         )?;
-        self.proposals.note(proposal);
+        self.proposals.record_proposal(proposal);
         pending.has_proposed = true;
         Ok(())
     }
@@ -279,9 +289,9 @@ impl State {
     ) -> Result<(), ApplyError> {
         let (key, has_checks) = (
             rows::key(proposal.id),
-            Feature::ProposalChecks.is_enabled_at(self.level),
+            Feature::ProposalChecks.is_enabled_at_level(self.level),
         );
-        if proposal.phase == Phase::Open {
+        if proposal.phase == ProposalStatus::Open {
             return self.write_proposal(pending, proposal);
         }
         if has_checks && was_open {
@@ -324,17 +334,21 @@ impl State {
         earlier: &Proposal,
         due_ms: i64,
     ) -> Result<(), ApplyError> {
-        let timetable = self.proposals.scheduled().into_iter();
+        let timetable = self.proposals.scheduled_proposals().into_iter();
         for (_, id) in timetable.filter(|later| *later > (due_ms, earlier.id)) {
             let Some(mut later) = read_proposal(pending, id)? else {
                 continue;
             };
-            let (is_published, mut is_changed) = (earlier.phase == Phase::Published, false);
+            let (is_published, mut is_changed) = (earlier.phase == ProposalStatus::Published, false);
             if !is_published && later.revision < earlier.id {
                 continue;
             }
             for before in &earlier.configs {
-                for one in later.configs.iter_mut().filter(|one| one.builds_on(before)) {
+                for one in later
+                    .configs
+                    .iter_mut()
+                    .filter(|one| one.depends_on_change(before))
+                {
                     one.old_md5.clone_from(&before.new_md5);
                     if is_published {
                         one.old_attributes = self.attributes_md5(pending, before);
@@ -359,7 +373,7 @@ impl State {
         who: Actor<'_>,
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
-        let checked = proposal.check(Some(revision));
+        let checked = proposal.check_open_revision(Some(revision));
         if let Err(refusal) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
         {
             return Ok(Some(Outcome::ProposalRefused(refusal)));
@@ -372,7 +386,7 @@ impl State {
             .unwrap_or_default();
         let outcome = match &proposal.rules {
             Some(wanted) => self.set_rules(pending, wanted)?,
-            None if proposal.has_resource() => {
+            None if proposal.changes_ai_resource() => {
                 let author = Author {
                     now_ms: who.now_ms,
                     user: by.clone(),
@@ -383,14 +397,14 @@ impl State {
                 let put =
                     super::resource::with_publish_time(pending, rows::read_resource(texts)?, who.now_ms)?;
                 let put = Command::Resource(Box::new(put));
-                self.execute_audited(pending, put, Some(author), Approval::Needless, index)?
+                self.execute_and_audit(pending, put, Some(author), Approval::Needless, index)?
             }
             None => self.publish_steps(pending, proposal, rows::read_contents(texts)?, who, index)?,
         };
         if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
             return Ok(Some(outcome));
         }
-        proposal.end(Phase::Published, who);
+        proposal.finish(ProposalStatus::Published, who);
         Ok(None)
     }
 
@@ -403,12 +417,13 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
-            if !proposed.has_attributes_of(self.current_version(pending, proposed).as_ref()) {
+            if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref()) {
                 let reason = BatchStepError::Unexpected;
                 return Ok(Outcome::BatchRefused { position, reason });
             }
             if proposed.after != 0 {
-                step.expected = Md5::from_hex(&proposed.old_md5).map_or(Expected::Nothing, Expected::Content);
+                step.expected = Md5::from_hex(&proposed.old_md5)
+                    .map_or(StepPrecondition::Nothing, StepPrecondition::Content);
             }
             annotate_step(step, proposal, who);
         }
@@ -425,14 +440,14 @@ impl State {
         now_ms: i64,
     ) -> Result<(), ProposalError> {
         let are_rules_changed = |wanted: &ProposedRules| {
-            self.rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
+            self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
         };
         // A proposal whose scheduled time was cancelled has no schedule.
         if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
             return Err(ProposalError::Superseded);
         }
         self.query_approvers(pending, now_ms, |people| {
-            if !proposal.approvals_at(&self.rules, people).are_enough() {
+            if !proposal.current_approvals(&self.rules, people).are_enough() {
                 return Err(ProposalError::NotApproved);
             }
             match is_due && !proposal.scheduler_may_publish(people) {
@@ -451,10 +466,10 @@ impl State {
         let stored = wanted
             .rules
             .iter()
-            .map(|rule| rule.stored(Feature::AiProposals.is_enabled_at(self.level)));
+            .map(|rule| rule.to_stored_form(Feature::AiProposals.is_enabled_at_level(self.level)));
         let stored: Vec<_> = stored.collect();
-        let row = (!stored.is_empty()).then(|| rows::rules(&stored));
-        pending.write(rows::RULES, namespace.as_str().as_bytes().to_vec(), row)?;
+        let row = (!stored.is_empty()).then(|| rows::encode_rules(&stored));
+        pending.write(rows::APPROVAL_RULES, namespace.as_str().as_bytes().to_vec(), row)?;
         self.rules.set(namespace, stored);
         pending.has_proposed = true;
         Ok(Outcome::ProposalDone(0))
@@ -473,7 +488,7 @@ pub(super) fn creates_administrator(command: &Command) -> bool {
     let Command::Access(edit) = command else {
         return false;
     };
-    matches!(&**edit, crate::access::Edit::Bind { role, .. } if &**role == crate::access::ADMINISTRATOR)
+    matches!(&**edit, crate::access::DirectoryEdit::Bind { role, .. } if &**role == crate::access::ADMINISTRATOR_ROLE)
 }
 
 /// Returns the reason recorded for an unapproved emergency change.
@@ -490,7 +505,7 @@ pub(super) fn record_credential_change(
 ) -> Result<(), ApplyError> {
     let (user, row) = match edit {
         AccessEdit::SetPassword { user, .. } | AccessEdit::Link { user, .. } => {
-            (user, Some(rows::index(index.0)))
+            (user, Some(rows::encode_credential_index(index.0)))
         }
         AccessEdit::DeleteUser(user) => (user, None),
         _ => return Ok(()),
@@ -507,7 +522,7 @@ pub(super) fn add_proposal_to_audit_row(
     if let Some(proposal) = read_proposal(pending, id)? {
         record.target = proposal.to_string();
         record.reason = match (proposal.phase, proposal.comments.last()) {
-            (Phase::Rejected, Some(comment)) => comment.text.clone(),
+            (ProposalStatus::Rejected, Some(comment)) => comment.text.clone(),
             _ if !proposal.error.is_empty() => proposal.error,
             _ => proposal.reason,
         };
@@ -524,25 +539,25 @@ fn apply_proposal_edit(
 ) -> Result<(), ProposalError> {
     match edit {
         Edit::Schedule { revision, time, .. } => {
-            proposal.check(Some(revision))?;
+            proposal.check_open_revision(Some(revision))?;
             proposal.revise(index.0, time, who);
         }
         Edit::Reject { text, .. } => {
-            proposal.check(None)?;
+            proposal.check_open_revision(None)?;
             proposal.reject(text, who);
         }
         Edit::Withdraw { .. } => {
-            proposal.check(None)?;
-            proposal.end(Phase::Withdrawn, who);
+            proposal.check_open_revision(None)?;
+            proposal.finish(ProposalStatus::Withdrawn, who);
         }
-        Edit::Comment { text, .. } => proposal.comment(text, who)?,
+        Edit::Comment { text, .. } => proposal.add_comment(text, who)?,
         Edit::Fail { revision, why, .. } => {
-            proposal.check(Some(revision))?;
+            proposal.check_open_revision(Some(revision))?;
             proposal.schedule = None;
             proposal.error = why;
         }
         Edit::Close { revision, .. } => {
-            proposal.check(Some(revision))?;
+            proposal.check_open_revision(Some(revision))?;
             proposal.close(who);
         }
         // The proposal is still open.

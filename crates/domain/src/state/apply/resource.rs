@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
-use crate::ai::resource::{Put, Resource};
+use crate::ai::resource::{AiResourceWrite, Resource};
 use crate::state::State;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
@@ -17,17 +17,17 @@ impl State {
     pub(super) fn put_resource(
         &self,
         pending: &mut PendingChanges,
-        put: Put,
+        put: AiResourceWrite,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let Put {
+        let AiResourceWrite {
             key,
             expected,
             resource,
             contents,
         } = put;
         let row_key = rows::key(&key);
-        let before = pending.read(rows::RESOURCES, row_key.clone())?;
+        let before = pending.read(rows::AI_RESOURCES, row_key.clone())?;
         let before = before.map(rows::read_resource).transpose()?;
         if before.as_ref().map_or(0, |before| before.revision) != expected {
             return Ok(Outcome::ResourceRefused);
@@ -40,20 +40,27 @@ impl State {
         // digest, which would read all of them on every start.
         if after.is_none() {
             for stored in before.iter().flat_map(|before| &before.versions) {
-                pending
-                    .batch
-                    .delete(rows::CONTENTS, &rows::content_key(&key, &stored.version));
+                pending.batch.delete(
+                    rows::AI_RESOURCE_CONTENTS,
+                    &rows::content_key(&key, &stored.version),
+                );
             }
         } else {
             for (version, content) in contents {
                 let content_key = rows::content_key(&key, &version);
                 match content {
-                    Some(content) => pending.batch.put(rows::CONTENTS, &content_key, content),
-                    None => pending.batch.delete(rows::CONTENTS, &content_key),
+                    Some(content) => pending
+                        .batch
+                        .put(rows::AI_RESOURCE_CONTENTS, &content_key, content),
+                    None => pending.batch.delete(rows::AI_RESOURCE_CONTENTS, &content_key),
                 }
             }
         }
-        pending.write(rows::RESOURCES, row_key, after.as_ref().map(rows::resource))?;
+        pending.write(
+            rows::AI_RESOURCES,
+            row_key,
+            after.as_ref().map(rows::encode_resource),
+        )?;
         pending.done.events.push(Event::ResourceChanged {
             key,
             resource: after.map(Arc::new),
@@ -66,10 +73,10 @@ impl State {
 /// Sets the version timestamps of a proposed change to the publish time instead of the proposal time.
 pub(super) fn with_publish_time(
     pending: &mut PendingChanges,
-    mut put: Put,
+    mut put: AiResourceWrite,
     now_ms: i64,
-) -> Result<Put, ApplyError> {
-    let before = pending.read(rows::RESOURCES, rows::key(&put.key))?;
+) -> Result<AiResourceWrite, ApplyError> {
+    let before = pending.read(rows::AI_RESOURCES, rows::key(&put.key))?;
     let before = before.map(rows::read_resource).transpose()?.unwrap_or_default();
     for stored in put.resource.iter_mut().flat_map(|after| &mut after.versions) {
         match before.version(&stored.version) {

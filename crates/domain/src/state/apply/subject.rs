@@ -19,7 +19,7 @@ pub(super) fn audit_target(
             let key = name.as_bytes();
             let row = pending.read(naming::SWITCHES, key.to_vec())?;
             let stored = row.map(|row| naming::read_switch(key, row)).transpose()?;
-            stored.and_then(|(_, value)| match StoredKind::of_switch(name) {
+            stored.and_then(|(_, value)| match StoredKind::from_switch_name(name) {
                 StoredKind::Webhook => webhook_name(&value),
                 StoredKind::ClientLimit => limit_name(name, &value),
                 _ => None,
@@ -35,7 +35,7 @@ pub(super) fn audit_target(
 }
 
 /// Adds the audit details that are recorded since feature level 4. Must be called before the command is executed.
-pub(super) fn add_detail(
+pub(super) fn add_audit_detail(
     pending: &mut PendingChanges,
     command: &Command,
     author: &Author,
@@ -43,23 +43,23 @@ pub(super) fn add_detail(
 ) -> Result<(), ApplyError> {
     match command {
         Command::Naming(NamingCommand::SwitchPut { name, value, .. })
-            if !value.is_empty() && StoredKind::of_switch(name) == StoredKind::Webhook =>
+            if !value.is_empty() && StoredKind::from_switch_name(name) == StoredKind::Webhook =>
         {
             let key = name.as_bytes();
             let row = pending.read(naming::SWITCHES, key.to_vec())?;
             let stored = row.map(|row| naming::read_switch(key, row)).transpose()?;
             if stored.is_none_or(|(_, value)| value.is_empty()) {
-                Record::ADDED.clone_into(&mut record.detail);
+                Record::WEBHOOK_ADDED_DETAIL.clone_into(&mut record.detail);
             }
         }
         Command::Resource(put) => {
-            let before = pending.read(resource::RESOURCES, resource::key(&put.key))?;
+            let before = pending.read(resource::AI_RESOURCES, resource::key(&put.key))?;
             let before = before
                 .map(resource::read_resource)
                 .transpose()?
                 .unwrap_or_default();
             let after = put.resource.as_ref();
-            let change = after.and_then(|after| VersionChange::between(&before, after));
+            let change = after.and_then(|after| VersionChange::from_resource_diff(&before, after));
             let new = change
                 .as_ref()
                 .filter(|change| before.version(&change.version).is_none());

@@ -1,6 +1,6 @@
 //! Removes expired history and audit log rows.
 
-use super::{ApplyError, PendingChanges, day_of};
+use super::{ApplyError, PendingChanges, epoch_day};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
 use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_sole_voter, rows};
@@ -12,7 +12,7 @@ pub(in crate::state) struct TrimCursor(Vec<u8>);
 
 impl TrimCursor {
     /// Moves the cursor back to `day` if it is past that day. Must be called for each new history row.
-    pub(super) fn lower_to(&mut self, day: u64) {
+    pub(super) fn rewind_to_day(&mut self, day: u64) {
         if day.to_be_bytes().as_slice() < self.0.as_slice() {
             self.0 = day.to_be_bytes().to_vec();
         }
@@ -27,7 +27,7 @@ impl State {
         rows_max: u32,
         retained: Option<RetainedRow>,
     ) -> Result<Outcome, ApplyError> {
-        let removed = self.remove_history(pending, before_ms, rows_max, retained);
+        let removed = self.remove_history_rows(pending, before_ms, rows_max, retained);
         removed.or_else(|fault| self.stop_trim_on_corruption(fault))
     }
 
@@ -37,7 +37,7 @@ impl State {
         before_ms: i64,
         rows_max: u32,
     ) -> Result<Outcome, ApplyError> {
-        let removed = self.remove_audit(pending, before_ms, rows_max);
+        let removed = self.remove_audit_rows(pending, before_ms, rows_max);
         removed.or_else(|fault| self.stop_trim_on_corruption(fault))
     }
 
@@ -55,14 +55,14 @@ impl State {
 
     /// Removes the history rows of full days before `before_ms`, oldest day first. The tables must contain all
     /// previously applied changes.
-    fn remove_history(
+    fn remove_history_rows(
         &mut self,
         pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
         retained: Option<RetainedRow>,
     ) -> Result<Outcome, ApplyError> {
-        let end_day = day_of(before_ms);
+        let end_day = epoch_day(before_ms);
         let steps_max = rows_max.min(TRIM_ROWS_MAX);
         // A day without rows counts as a step as well, so that the work stays bounded.
         let (mut rows, mut steps, mut more) = (0, 0, false);
@@ -75,7 +75,7 @@ impl State {
                 more = true;
                 break;
             }
-            let mut change = self.head(pending, &key, self.reader.get(&key).as_deref())?;
+            let mut change = self.history_head(pending, &key, self.reader.get(&key).as_deref())?;
             let head = &mut change.now;
             while !head.is_empty() && steps < steps_max {
                 let oldest = self.history_position(&key, head.oldest)?;
@@ -110,7 +110,7 @@ impl State {
     }
 
     /// Removes audit rows, oldest first. The tables must contain all previously applied changes.
-    fn remove_audit(
+    fn remove_audit_rows(
         &mut self,
         pending: &mut PendingChanges,
         before_ms: i64,

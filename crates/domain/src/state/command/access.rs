@@ -5,38 +5,38 @@ use proto::command::access_edit::Edit as Wire;
 
 use super::CommandError;
 use crate::access::{
-    Account, Actions, ApiToken, CONFIGURED_SECRETS_MAX, Edit, ExternalLogin, ExternalUser, MAPPED_ROLES_MAX,
-    NAME_BYTES_MAX, PasswordHash, SECRET_TEXT_MAX, SecretsChange, TokenHash,
+    Account, Actions, ApiToken, CONFIGURED_SECRETS_MAX, DirectoryEdit, ExternalLogin, ExternalUser,
+    MAPPED_ROLES_MAX, NAME_BYTES_MAX, PasswordHash, SECRET_LENGTH_MAX, SecretsChange, TokenHash,
 };
 use crate::kinds::StoredKind;
 
 /// Returns whether the change requires feature level 3.
-pub(super) fn requires_level_3(edit: &Edit) -> bool {
+pub(super) fn requires_feature_level_3(edit: &DirectoryEdit) -> bool {
     matches!(
         edit,
-        Edit::ChangeSecrets(_)
-            | Edit::ForgetSecrets(_)
-            | Edit::CompanyLogin(_)
-            | Edit::Link { .. }
-            | Edit::LockUser { .. }
-            | Edit::Grant { is_mapped: true, .. }
+        DirectoryEdit::ChangeSecrets(_)
+            | DirectoryEdit::ForgetSecrets(_)
+            | DirectoryEdit::CompanyLogin(_)
+            | DirectoryEdit::Link { .. }
+            | DirectoryEdit::LockUser { .. }
+            | DirectoryEdit::Grant { is_mapped: true, .. }
     )
 }
 
 /// Returns the kind of object that an edit deletes or revokes. Locking a user counts as deleting the user.
-pub(super) fn removed_kind(edit: &Edit) -> Option<StoredKind> {
+pub(super) fn removed_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
     match edit {
-        Edit::DeleteUser(_)
-        | Edit::LockUser { locked: true, .. }
-        | Edit::CompanyAnswer { login_ms: None, .. } => Some(StoredKind::User),
-        Edit::Unbind { .. } | Edit::DeleteRole(_) => Some(StoredKind::Role),
-        Edit::Revoke { .. } => Some(StoredKind::Permission),
-        Edit::RevokeToken(_) => Some(StoredKind::Token),
+        DirectoryEdit::DeleteUser(_)
+        | DirectoryEdit::LockUser { locked: true, .. }
+        | DirectoryEdit::CompanyAnswer { login_ms: None, .. } => Some(StoredKind::User),
+        DirectoryEdit::Unbind { .. } | DirectoryEdit::DeleteRole(_) => Some(StoredKind::Role),
+        DirectoryEdit::Revoke { .. } => Some(StoredKind::Permission),
+        DirectoryEdit::RevokeToken(_) => Some(StoredKind::Token),
         _ => None,
     }
 }
 
-pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
+pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
     let with_password = |user: &str, password: &PasswordHash, keep_tokens| wire::UserPassword {
         user: user.into(),
         password: password.expose().into(),
@@ -53,18 +53,20 @@ pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
         is_mapped: false,
     };
     let edit = match edit {
-        Edit::Begin { user, password } => Wire::Begin(with_password(user, password, false)),
-        Edit::CreateUser { user, password } => Wire::CreateUser(with_password(user, password, false)),
-        Edit::SetPassword {
+        DirectoryEdit::Begin { user, password } => Wire::Begin(with_password(user, password, false)),
+        DirectoryEdit::CreateUser { user, password } => {
+            Wire::CreateUser(with_password(user, password, false))
+        }
+        DirectoryEdit::SetPassword {
             user,
             password,
             keep_tokens,
         } => Wire::SetPassword(with_password(user, password, *keep_tokens)),
-        Edit::DeleteUser(user) => Wire::DeleteUser(user.to_string()),
-        Edit::Bind { role, user } => Wire::Bind(role_user(role, user)),
-        Edit::Unbind { role, user } => Wire::Unbind(role_user(role, user)),
-        Edit::DeleteRole(role) => Wire::DeleteRole(role.to_string()),
-        Edit::Grant {
+        DirectoryEdit::DeleteUser(user) => Wire::DeleteUser(user.to_string()),
+        DirectoryEdit::Bind { role, user } => Wire::Bind(role_user(role, user)),
+        DirectoryEdit::Unbind { role, user } => Wire::Unbind(role_user(role, user)),
+        DirectoryEdit::DeleteRole(role) => Wire::DeleteRole(role.to_string()),
+        DirectoryEdit::Grant {
             role,
             resource,
             actions,
@@ -73,27 +75,27 @@ pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
             is_mapped: *is_mapped,
             ..permission(role, resource, *actions)
         }),
-        Edit::Revoke {
+        DirectoryEdit::Revoke {
             role,
             resource,
             actions,
         } => Wire::Revoke(permission(role, resource, *actions)),
-        Edit::KeepSecret(secret) => Wire::KeepSecret(secret.to_string()),
-        Edit::RequireLogins(required) => Wire::RequireLogins(*required),
-        Edit::CreateToken { name, token } => Wire::CreateToken(api_token_to_wire(name, token)),
-        Edit::RevokeToken(name) => Wire::RevokeToken(name.to_string()),
-        Edit::ChangeSecrets(change) => Wire::ChangeSecrets(secrets_to_wire(change)),
-        Edit::ForgetSecrets(now_s) => Wire::ForgetSecrets(*now_s),
-        Edit::CompanyLogin(login) => Wire::CompanyLogin(login_to_wire(login)),
-        Edit::CompanyAnswer { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
+        DirectoryEdit::KeepSecret(secret) => Wire::KeepSecret(secret.to_string()),
+        DirectoryEdit::RequireLogins(required) => Wire::RequireLogins(*required),
+        DirectoryEdit::CreateToken { name, token } => Wire::CreateToken(api_token_to_wire(name, token)),
+        DirectoryEdit::RevokeToken(name) => Wire::RevokeToken(name.to_string()),
+        DirectoryEdit::ChangeSecrets(change) => Wire::ChangeSecrets(secrets_to_wire(change)),
+        DirectoryEdit::ForgetSecrets(now_s) => Wire::ForgetSecrets(*now_s),
+        DirectoryEdit::CompanyLogin(login) => Wire::CompanyLogin(login_to_wire(login)),
+        DirectoryEdit::CompanyAnswer { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
             account: Some(account_to_wire(account)),
             login_ms: *login_ms,
         }),
-        Edit::Link { user, account } => Wire::Link(wire::CompanyLink {
+        DirectoryEdit::Link { user, account } => Wire::Link(wire::CompanyLink {
             user: user.to_string(),
             account: Some(account_to_wire(account)),
         }),
-        Edit::LockUser { user, locked } => Wire::LockUser(wire::UserLock {
+        DirectoryEdit::LockUser { user, locked } => Wire::LockUser(wire::UserLock {
             user: user.to_string(),
             locked: *locked,
         }),
@@ -147,8 +149,8 @@ pub(in crate::state) fn account_from_wire(
         return Err(CommandError::Malformed("the account name is too long"));
     }
     Ok(Account {
-        source: name(account.source)?.into(),
-        id: name(account.id)?.into(),
+        source: name_from_wire(account.source)?.into(),
+        id: name_from_wire(account.id)?.into(),
         name: account.name.into(),
     })
 }
@@ -157,9 +159,12 @@ fn external_login_from_wire(login: wire::CompanyLogin) -> Result<ExternalLogin, 
     if login.roles.len() > MAPPED_ROLES_MAX {
         return Err(CommandError::Malformed("too many roles in a login"));
     }
-    let roles = login.roles.into_iter().map(|role| Ok(name(role)?.into()));
+    let roles = login
+        .roles
+        .into_iter()
+        .map(|role| Ok(name_from_wire(role)?.into()));
     Ok(ExternalLogin {
-        user: name(login.user)?,
+        user: name_from_wire(login.user)?,
         company: ExternalUser {
             account: account_from_wire(login.account)?,
             roles: roles.collect::<Result<_, CommandError>>()?,
@@ -170,79 +175,83 @@ fn external_login_from_wire(login: wire::CompanyLogin) -> Result<ExternalLogin, 
     })
 }
 
-pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<Edit, CommandError> {
+pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, CommandError> {
     Ok(match edit.edit.ok_or(CommandError::Kind)? {
-        Wire::Begin(begin) => Edit::Begin {
-            user: name(begin.user)?,
-            password: PasswordHash::stored(&begin.password),
+        Wire::Begin(begin) => DirectoryEdit::Begin {
+            user: name_from_wire(begin.user)?,
+            password: PasswordHash::from_stored_hash(&begin.password),
         },
-        Wire::CreateUser(create) => Edit::CreateUser {
-            user: name(create.user)?,
-            password: PasswordHash::stored(&create.password),
+        Wire::CreateUser(create) => DirectoryEdit::CreateUser {
+            user: name_from_wire(create.user)?,
+            password: PasswordHash::from_stored_hash(&create.password),
         },
-        Wire::SetPassword(set) => Edit::SetPassword {
-            user: name(set.user)?,
-            password: PasswordHash::stored(&set.password),
+        Wire::SetPassword(set) => DirectoryEdit::SetPassword {
+            user: name_from_wire(set.user)?,
+            password: PasswordHash::from_stored_hash(&set.password),
             keep_tokens: set.keep_tokens,
         },
-        Wire::DeleteUser(user) => Edit::DeleteUser(name(user)?),
-        Wire::Bind(both) => Edit::Bind {
-            role: name(both.role)?,
-            user: name(both.user)?,
+        Wire::DeleteUser(user) => DirectoryEdit::DeleteUser(name_from_wire(user)?),
+        Wire::Bind(both) => DirectoryEdit::Bind {
+            role: name_from_wire(both.role)?,
+            user: name_from_wire(both.user)?,
         },
-        Wire::Unbind(both) => Edit::Unbind {
-            role: name(both.role)?,
-            user: name(both.user)?,
+        Wire::Unbind(both) => DirectoryEdit::Unbind {
+            role: name_from_wire(both.role)?,
+            user: name_from_wire(both.user)?,
         },
-        Wire::DeleteRole(role) => Edit::DeleteRole(name(role)?),
-        Wire::Grant(grant) => Edit::Grant {
-            actions: actions(&grant.actions)?,
-            role: name(grant.role)?,
-            resource: name(grant.resource)?,
+        Wire::DeleteRole(role) => DirectoryEdit::DeleteRole(name_from_wire(role)?),
+        Wire::Grant(grant) => DirectoryEdit::Grant {
+            actions: actions_from_wire(&grant.actions)?,
+            role: name_from_wire(grant.role)?,
+            resource: name_from_wire(grant.resource)?,
             is_mapped: grant.is_mapped,
         },
-        Wire::Revoke(revoke) => Edit::Revoke {
-            actions: actions(&revoke.actions)?,
-            role: name(revoke.role)?,
-            resource: name(revoke.resource)?,
+        Wire::Revoke(revoke) => DirectoryEdit::Revoke {
+            actions: actions_from_wire(&revoke.actions)?,
+            role: name_from_wire(revoke.role)?,
+            resource: name_from_wire(revoke.resource)?,
         },
-        Wire::KeepSecret(secret) => Edit::KeepSecret(name(secret)?),
-        Wire::RequireLogins(required) => Edit::RequireLogins(required),
-        Wire::CreateToken(token) => create_token(token)?,
-        Wire::RevokeToken(token) => Edit::RevokeToken(name(token)?),
+        Wire::KeepSecret(secret) => DirectoryEdit::KeepSecret(name_from_wire(secret)?),
+        Wire::RequireLogins(required) => DirectoryEdit::RequireLogins(required),
+        Wire::CreateToken(token) => create_token_edit_from_wire(token)?,
+        Wire::RevokeToken(token) => DirectoryEdit::RevokeToken(name_from_wire(token)?),
         Wire::ChangeSecrets(change) if change.set.len() > CONFIGURED_SECRETS_MAX => {
             return Err(CommandError::Malformed("too many token secrets"));
         }
-        Wire::ChangeSecrets(change) => Edit::ChangeSecrets(SecretsChange {
-            cluster: name(change.cluster)?,
-            made: secret(change.made)?,
-            set: change.set.into_iter().map(secret).collect::<Result<_, _>>()?,
+        Wire::ChangeSecrets(change) => DirectoryEdit::ChangeSecrets(SecretsChange {
+            cluster: name_from_wire(change.cluster)?,
+            made: secret_from_wire(change.made)?,
+            set: change
+                .set
+                .into_iter()
+                .map(secret_from_wire)
+                .collect::<Result<_, _>>()?,
             until_s: change.until_s,
         }),
-        Wire::ForgetSecrets(now_s) => Edit::ForgetSecrets(now_s),
-        Wire::CompanyLogin(login) => Edit::CompanyLogin(external_login_from_wire(login)?),
-        Wire::CompanyAnswer(answer) => Edit::CompanyAnswer {
+        Wire::ForgetSecrets(now_s) => DirectoryEdit::ForgetSecrets(now_s),
+        Wire::CompanyLogin(login) => DirectoryEdit::CompanyLogin(external_login_from_wire(login)?),
+        Wire::CompanyAnswer(answer) => DirectoryEdit::CompanyAnswer {
             account: account_from_wire(answer.account)?,
             login_ms: answer.login_ms,
         },
-        Wire::Link(link) => Edit::Link {
-            user: name(link.user)?,
+        Wire::Link(link) => DirectoryEdit::Link {
+            user: name_from_wire(link.user)?,
             account: account_from_wire(link.account)?,
         },
-        Wire::LockUser(lock) => Edit::LockUser {
-            user: name(lock.user)?,
+        Wire::LockUser(lock) => DirectoryEdit::LockUser {
+            user: name_from_wire(lock.user)?,
             locked: lock.locked,
         },
     })
 }
 
-fn create_token(token: wire::ApiToken) -> Result<Edit, CommandError> {
-    Ok(Edit::CreateToken {
-        name: name(token.name)?,
+fn create_token_edit_from_wire(token: wire::ApiToken) -> Result<DirectoryEdit, CommandError> {
+    Ok(DirectoryEdit::CreateToken {
+        name: name_from_wire(token.name)?,
         token: ApiToken {
-            hash: TokenHash::stored(&token.hash)
+            hash: TokenHash::from_stored_bytes(&token.hash)
                 .ok_or(CommandError::Malformed("invalid token hash length"))?,
-            role: name(token.role)?.into(),
+            role: name_from_wire(token.role)?.into(),
             expires_ms: token.expires_ms,
             created_ms: token.created_ms,
             creator: token.creator.into(),
@@ -250,22 +259,22 @@ fn create_token(token: wire::ApiToken) -> Result<Edit, CommandError> {
     })
 }
 
-fn secret(text: String) -> Result<Box<str>, CommandError> {
-    if text.is_empty() || text.len() > SECRET_TEXT_MAX {
+fn secret_from_wire(text: String) -> Result<Box<str>, CommandError> {
+    if text.is_empty() || text.len() > SECRET_LENGTH_MAX {
         return Err(CommandError::Malformed("invalid token secret"));
     }
     Ok(text.into())
 }
 
 /// Names are parts of table keys, where a zero byte is the separator, so they must not contain one.
-fn name(text: String) -> Result<Box<str>, CommandError> {
+fn name_from_wire(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(CommandError::Malformed("invalid user, role or resource name"));
     }
     Ok(text.into())
 }
 
-fn actions(text: &str) -> Result<Actions, CommandError> {
+fn actions_from_wire(text: &str) -> Result<Actions, CommandError> {
     Actions::parse(text).ok_or(CommandError::Malformed("the action must be r, w or rw"))
 }
 
@@ -277,46 +286,46 @@ mod tests {
     use crate::model::OperationId;
     use crate::state::command::{Author, Command, Envelope};
 
-    fn all() -> Vec<Edit> {
-        let (user, role, password) = ("ann", "readers", PasswordHash::stored("$2a$10$x"));
+    fn all_edits() -> Vec<DirectoryEdit> {
+        let (user, role, password) = ("ann", "readers", PasswordHash::from_stored_hash("$2a$10$x"));
         vec![
-            Edit::Begin {
+            DirectoryEdit::Begin {
                 user: user.into(),
                 password: password.clone(),
             },
-            Edit::CreateUser {
+            DirectoryEdit::CreateUser {
                 user: user.into(),
                 password: password.clone(),
             },
-            Edit::SetPassword {
+            DirectoryEdit::SetPassword {
                 user: user.into(),
                 password,
                 keep_tokens: true,
             },
-            Edit::DeleteUser(user.into()),
-            Edit::Bind {
+            DirectoryEdit::DeleteUser(user.into()),
+            DirectoryEdit::Bind {
                 role: role.into(),
                 user: user.into(),
             },
-            Edit::Unbind {
+            DirectoryEdit::Unbind {
                 role: role.into(),
                 user: user.into(),
             },
-            Edit::DeleteRole(role.into()),
-            Edit::Grant {
+            DirectoryEdit::DeleteRole(role.into()),
+            DirectoryEdit::Grant {
                 role: role.into(),
                 resource: "dev:*:*".into(),
                 actions: Actions::Both,
                 is_mapped: false,
             },
-            Edit::Revoke {
+            DirectoryEdit::Revoke {
                 role: role.into(),
                 resource: "dev:*:*".into(),
                 actions: Actions::Read,
             },
-            Edit::KeepSecret("c2VjcmV0".into()),
-            Edit::RequireLogins(true),
-            Edit::CreateToken {
+            DirectoryEdit::KeepSecret("c2VjcmV0".into()),
+            DirectoryEdit::RequireLogins(true),
+            DirectoryEdit::CreateToken {
                 name: "prometheus".into(),
                 token: ApiToken {
                     hash: TokenHash([7; 32]),
@@ -326,15 +335,15 @@ mod tests {
                     creator: user.into(),
                 },
             },
-            Edit::RevokeToken("prometheus".into()),
-            Edit::ChangeSecrets(SecretsChange {
+            DirectoryEdit::RevokeToken("prometheus".into()),
+            DirectoryEdit::ChangeSecrets(SecretsChange {
                 cluster: "1f".into(),
                 made: "bWFkZQ==".into(),
                 set: vec!["c2V0".into()],
                 until_s: 10,
             }),
-            Edit::ForgetSecrets(11),
-            Edit::CompanyLogin(ExternalLogin {
+            DirectoryEdit::ForgetSecrets(11),
+            DirectoryEdit::CompanyLogin(ExternalLogin {
                 user: user.into(),
                 company: ExternalUser {
                     account: account(),
@@ -344,15 +353,15 @@ mod tests {
                     has_left: false,
                 },
             }),
-            Edit::Link {
+            DirectoryEdit::Link {
                 user: user.into(),
                 account: account(),
             },
-            Edit::LockUser {
+            DirectoryEdit::LockUser {
                 user: user.into(),
                 locked: true,
             },
-            Edit::Grant {
+            DirectoryEdit::Grant {
                 role: role.into(),
                 resource: "dev:*:*".into(),
                 actions: Actions::Both,
@@ -383,8 +392,8 @@ mod tests {
             address: "10.0.0.7".into(),
             ..Author::default()
         };
-        for edit in all() {
-            let is_new = requires_level_3(&edit);
+        for edit in all_edits() {
+            let is_new = requires_feature_level_3(&edit);
             let command = Command::Access(Box::new(edit));
             let bytes = command.encode_with_author(Some(&author), operation, 1);
             let envelope = Envelope::decode(&bytes).expect("an envelope");

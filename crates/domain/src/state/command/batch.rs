@@ -8,8 +8,8 @@ use super::{
     BATCH_STEPS_MAX, CommandError, md5_from_wire, publish_from_wire, publish_to_wire, removal_from_wire,
     removal_to_wire,
 };
-use crate::config::Expectation;
-use crate::config::batch::{Expected, Step, StepChange};
+use crate::config::PublishPrecondition;
+use crate::config::batch::{Step, StepChange, StepPrecondition};
 
 pub(in crate::state) fn to_wire(steps: &[Step]) -> wire::ConfigBatch {
     let step = |step: &Step| wire::ConfigStep {
@@ -18,9 +18,9 @@ pub(in crate::state) fn to_wire(steps: &[Step]) -> wire::ConfigBatch {
             StepChange::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
         }),
         expected: match step.expected {
-            Expected::Anything => None,
-            Expected::Nothing => Some(Bytes::new()),
-            Expected::Content(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
+            StepPrecondition::Anything => None,
+            StepPrecondition::Nothing => Some(Bytes::new()),
+            StepPrecondition::Content(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
         },
     };
     wire::ConfigBatch {
@@ -39,7 +39,7 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
     let change = match step.change.ok_or(CommandError::Kind)? {
         Wire::Put(put) => {
             let publish = publish_from_wire(*put)?;
-            if publish.expectation != Expectation::None || !publish.earlier.is_empty() {
+            if publish.expectation != PublishPrecondition::None || !publish.earlier.is_empty() {
                 return Err(CommandError::Malformed(
                     "unexpected field in a publish step of a batch",
                 ));
@@ -49,9 +49,9 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
         Wire::Remove(removal) => StepChange::Remove(removal_from_wire(*removal)?),
     };
     let expected = match step.expected.as_deref() {
-        None => Expected::Anything,
-        Some([]) => Expected::Nothing,
-        Some(md5) => Expected::Content(md5_from_wire(md5)?),
+        None => StepPrecondition::Anything,
+        Some([]) => StepPrecondition::Nothing,
+        Some(md5) => StepPrecondition::Content(md5_from_wire(md5)?),
     };
     Ok(Step { change, expected })
 }

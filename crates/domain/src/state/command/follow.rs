@@ -11,8 +11,8 @@ use super::naming::{
 };
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use crate::follow::{
-    BaseMd5s, Registered, RegistryId, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask,
-    TEXT_BYTES_MAX,
+    BaseMd5s, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord,
+    SyncTask,
 };
 use crate::model::{Endpoint, Md5, ServiceKey};
 
@@ -25,7 +25,7 @@ pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
             notes: notes.iter().map(sync_entry_to_wire).collect(),
         }),
         SyncEdit::Copy(copies) => Wire::Copies(wire::FollowCopies {
-            copies: copies.iter().map(copy_to_wire).collect(),
+            copies: copies.iter().map(synced_instance_to_wire).collect(),
         }),
         SyncEdit::Report(report) => Wire::Report(report.to_string()),
         SyncEdit::End => Wire::End(true),
@@ -39,7 +39,7 @@ pub(super) fn from_wire(edit: wire::FollowEdit) -> Result<SyncEdit, CommandError
         Wire::Turn(phase) => SyncEdit::Turn(phase_from_wire(phase)?),
         Wire::Confirm(_) => SyncEdit::Confirm,
         Wire::Notes(notes) => SyncEdit::Note(convert_each(notes.notes, sync_entry_from_wire)?),
-        Wire::Copies(copies) => SyncEdit::Copy(convert_each(copies.copies, copy_from_wire)?),
+        Wire::Copies(copies) => SyncEdit::Copy(convert_each(copies.copies, synced_instance_from_wire)?),
         Wire::Report(report) => SyncEdit::Report(checked_string(report)?),
         Wire::End(_) => SyncEdit::End,
     })
@@ -56,7 +56,7 @@ fn convert_each<W, T>(
 }
 
 fn checked_string(text: String) -> Result<Box<str>, CommandError> {
-    if text.len() > TEXT_BYTES_MAX {
+    if text.len() > SYNC_STRING_BYTES_MAX {
         return Err(CommandError::Malformed("a sync field is too long"));
     }
     Ok(text.into())
@@ -194,14 +194,16 @@ pub(in crate::state) fn sync_record_from_wire(
     })
 }
 
-fn copy_to_wire((service, endpoint, copy): &(ServiceKey, Endpoint, Option<Registered>)) -> wire::FollowCopy {
+fn synced_instance_to_wire(
+    (service, endpoint, copy): &(ServiceKey, Endpoint, Option<Registered>),
+) -> wire::FollowCopy {
     wire::FollowCopy {
         place: Some(instance_key_to_wire(service, endpoint)),
         instance: copy.as_ref().map(instance_to_wire),
     }
 }
 
-fn copy_from_wire(
+fn synced_instance_from_wire(
     copy: wire::FollowCopy,
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
     let place = copy
@@ -255,10 +257,16 @@ mod tests {
             SyncEdit::Turn(SyncPhase::Dropping),
             SyncEdit::Confirm,
             SyncEdit::Note(vec![
-                (config.clone(), Some(SyncRecord::base(agreed, RegistryId(7)))),
+                (
+                    config.clone(),
+                    Some(SyncRecord::from_sync_base(agreed, RegistryId(7))),
+                ),
                 (
                     SyncKey::Namespace(dev.clone()),
-                    Some(SyncRecord::base(BaseMd5s::EXISTS, RegistryId(7))),
+                    Some(SyncRecord::from_sync_base(
+                        BaseMd5s::NAMESPACE_EXISTS,
+                        RegistryId(7),
+                    )),
                 ),
                 (
                     SyncKey::Persistent(service.clone(), endpoint.clone()),

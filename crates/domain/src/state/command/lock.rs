@@ -4,17 +4,17 @@ use proto::command as wire;
 use proto::command::lock_edit::Edit as Wire;
 
 use super::CommandError;
-use crate::lock::{Edit, Kind, LockKey, LockRequester, NAME_BYTES_MAX};
-use crate::state::LOCK_ENDS_MAX;
+use crate::lock::{Kind, LockEdit, LockKey, LockRequester, NAME_BYTES_MAX};
+use crate::state::LOCK_EXPIRIES_MAX;
 
-pub(super) fn to_wire(edit: &Edit) -> wire::LockEdit {
+pub(super) fn to_wire(edit: &LockEdit) -> wire::LockEdit {
     let ask = |lock: &LockKey, owner: &str| wire::LockAsk {
         lock: Some(key_to_wire(lock)),
         owner: owner.to_owned(),
         ..wire::LockAsk::default()
     };
     let edit = match edit {
-        Edit::Acquire {
+        LockEdit::Acquire {
             lock,
             asker,
             lease_ms,
@@ -25,8 +25,8 @@ pub(super) fn to_wire(edit: &Edit) -> wire::LockEdit {
             wait_ms: *wait_ms,
             ..ask(lock, &asker.owner)
         }),
-        Edit::Release { lock, owner } => Wire::Release(ask(lock, owner)),
-        Edit::Renew {
+        LockEdit::Release { lock, owner } => Wire::Release(ask(lock, owner)),
+        LockEdit::Renew {
             lock,
             asker,
             lease_ms,
@@ -35,8 +35,8 @@ pub(super) fn to_wire(edit: &Edit) -> wire::LockEdit {
             lease_ms: *lease_ms,
             ..ask(lock, &asker.owner)
         }),
-        Edit::Leave { lock, owner } => Wire::Leave(ask(lock, owner)),
-        Edit::End(ends) => {
+        LockEdit::Leave { lock, owner } => Wire::Leave(ask(lock, owner)),
+        LockEdit::End(ends) => {
             let ends = ends.iter().map(|(lock, since)| wire::LockEnd {
                 lock: Some(key_to_wire(lock)),
                 since: *since,
@@ -47,42 +47,42 @@ pub(super) fn to_wire(edit: &Edit) -> wire::LockEdit {
     wire::LockEdit { edit: Some(edit) }
 }
 
-pub(super) fn from_wire(edit: wire::LockEdit) -> Result<Edit, CommandError> {
+pub(super) fn from_wire(edit: wire::LockEdit) -> Result<LockEdit, CommandError> {
     Ok(match edit.edit.ok_or(CommandError::Kind)? {
-        Wire::Acquire(ask) => Edit::Acquire {
+        Wire::Acquire(ask) => LockEdit::Acquire {
             lock: key_from_wire(ask.lock)?,
             lease_ms: ask.lease_ms,
             wait_ms: ask.wait_ms,
             asker: requester_from_wire(ask.owner, ask.connection)?,
         },
-        Wire::Release(ask) => Edit::Release {
+        Wire::Release(ask) => LockEdit::Release {
             lock: key_from_wire(ask.lock)?,
-            owner: name(ask.owner)?,
+            owner: name_from_wire(ask.owner)?,
         },
-        Wire::Renew(ask) => Edit::Renew {
+        Wire::Renew(ask) => LockEdit::Renew {
             lock: key_from_wire(ask.lock)?,
             lease_ms: ask.lease_ms,
             asker: requester_from_wire(ask.owner, ask.connection)?,
         },
-        Wire::Leave(ask) => Edit::Leave {
+        Wire::Leave(ask) => LockEdit::Leave {
             lock: key_from_wire(ask.lock)?,
-            owner: name(ask.owner)?,
+            owner: name_from_wire(ask.owner)?,
         },
         Wire::End(ends) => {
-            if ends.ends.len() > LOCK_ENDS_MAX {
+            if ends.ends.len() > LOCK_EXPIRIES_MAX {
                 return Err(CommandError::Malformed("too many locks in a batch"));
             }
             let ends = ends.ends.into_iter();
             let ends = ends.map(|end| Ok((key_from_wire(end.lock)?, end.since)));
-            Edit::End(ends.collect::<Result<_, CommandError>>()?)
+            LockEdit::End(ends.collect::<Result<_, CommandError>>()?)
         }
     })
 }
 
 fn requester_from_wire(owner: String, connection: String) -> Result<LockRequester, CommandError> {
     Ok(LockRequester {
-        owner: name(owner)?,
-        connection: name(connection)?,
+        owner: name_from_wire(owner)?,
+        connection: name_from_wire(connection)?,
     })
 }
 
@@ -96,12 +96,12 @@ fn key_to_wire(key: &LockKey) -> wire::LockKey {
 fn key_from_wire(key: Option<wire::LockKey>) -> Result<LockKey, CommandError> {
     let key = key.ok_or(CommandError::Malformed("the lock name is missing"))?;
     let kind = Kind::parse(&key.kind).ok_or(CommandError::Malformed("unknown lock type"))?;
-    let name = name(key.name)?.into();
+    let name = name_from_wire(key.name)?.into();
     Ok(LockKey { kind, name })
 }
 
 /// Names are parts of table keys, where a zero byte is the separator, so they must not contain one.
-fn name(text: String) -> Result<Box<str>, CommandError> {
+fn name_from_wire(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(CommandError::Malformed("invalid lock name or owner"));
     }
@@ -123,30 +123,30 @@ mod tests {
             connection: "c".into(),
         };
         for edit in [
-            Edit::Acquire {
+            LockEdit::Acquire {
                 lock: lock.clone(),
                 asker: asker(),
                 lease_ms: 1,
                 wait_ms: 2,
             },
-            Edit::Release {
+            LockEdit::Release {
                 lock: lock.clone(),
                 owner: "o".into(),
             },
-            Edit::Renew {
+            LockEdit::Renew {
                 lock: lock.clone(),
                 asker: asker(),
                 lease_ms: 3,
             },
-            Edit::Leave {
+            LockEdit::Leave {
                 lock: lock.clone(),
                 owner: "o".into(),
             },
-            Edit::End(vec![(lock.clone(), 4)]),
+            LockEdit::End(vec![(lock.clone(), 4)]),
         ] {
             assert_eq!(from_wire(to_wire(&edit)), Ok(edit));
         }
-        let nameless = Edit::Release {
+        let nameless = LockEdit::Release {
             lock: LockKey {
                 name: "a\0b".into(),
                 ..lock

@@ -14,7 +14,7 @@ use crate::naming::{
 use crate::state::KEY_BYTES_MAX;
 
 /// Key-value pairs, sorted by key so that equal metadata encodes to equal bytes.
-type Pairs = BTreeMap<String, String>;
+type MetadataMap = BTreeMap<String, String>;
 
 /// A change of services or persistent instances.
 #[derive(Clone, Debug, PartialEq)]
@@ -373,14 +373,14 @@ fn weight_from_wire(weight: f64) -> Result<f64, CommandError> {
     }
 }
 
-pub(in crate::state) fn metadata_to_wire(metadata: &Metadata) -> Pairs {
+pub(in crate::state) fn metadata_to_wire(metadata: &Metadata) -> MetadataMap {
     metadata
         .iter()
         .map(|(name, value)| (name.into(), value.into()))
         .collect()
 }
 
-pub(in crate::state) fn metadata_from_wire(pairs: Pairs) -> Metadata {
+pub(in crate::state) fn metadata_from_wire(pairs: MetadataMap) -> Metadata {
     pairs.into_iter().collect()
 }
 

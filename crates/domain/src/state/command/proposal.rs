@@ -3,7 +3,7 @@
 use proto::command as wire;
 
 use super::{CommandError, batch, resource};
-use crate::ai::resource::Put;
+use crate::ai::resource::AiResourceWrite;
 use crate::config::batch::{Step, StepChange};
 use crate::proposal::{Edit, ProposedChange};
 
@@ -15,7 +15,7 @@ pub struct ProposalEdit {
     /// The proposed config changes; empty to keep the current ones.
     pub steps: Vec<Step>,
     /// The proposed change to a prompt or a skill, instead of config changes. Requires feature level 4.
-    pub resource: Option<Box<Put>>,
+    pub resource: Option<Box<AiResourceWrite>>,
 }
 
 impl From<Edit> for ProposalEdit {
@@ -31,13 +31,13 @@ impl From<Edit> for ProposalEdit {
 
 impl ProposalEdit {
     /// Returns the targets of the proposed changes.
-    pub fn proposed(&self) -> Vec<ProposedChange> {
+    pub fn proposed_changes(&self) -> Vec<ProposedChange> {
         match &self.resource {
-            Some(put) => vec![ProposedChange::of_resource(put)],
+            Some(put) => vec![ProposedChange::from_ai_resource_write(put)],
             None => {
                 let of_step = |step| ProposedChange {
                     subject: self.subject().map(str::to_owned),
-                    ..ProposedChange::of_step(step)
+                    ..ProposedChange::from_batch_step(step)
                 };
                 self.steps.iter().map(of_step).collect()
             }
@@ -51,7 +51,7 @@ impl ProposalEdit {
         }
     }
 
-    pub(super) fn requires_level_4(&self) -> bool {
+    pub(super) fn requires_feature_level_4(&self) -> bool {
         self.resource.is_some()
             || self.subject().is_some()
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })

@@ -4,12 +4,12 @@ use bytes::Bytes;
 use proto::command as wire;
 
 use super::{CommandError, md5_from_wire, namespace_from_wire};
-use crate::ai::resource::{Key, Kind, Put, Resource, State, StoredVersion, VERSIONS_MAX};
+use crate::ai::resource::{AiResourceWrite, Key, Kind, Resource, State, StoredVersion, VERSIONS_MAX};
 
 /// Maximum length in bytes of a name or a version.
 const NAME_BYTES_MAX: usize = 1_024;
 
-pub(in crate::state) fn to_wire(put: &Put) -> wire::ResourcePut {
+pub(in crate::state) fn to_wire(put: &AiResourceWrite) -> wire::ResourcePut {
     let contents = put.contents.iter();
     wire::ResourcePut {
         kind: put.key.kind.as_str().into(),
@@ -26,17 +26,17 @@ pub(in crate::state) fn to_wire(put: &Put) -> wire::ResourcePut {
     }
 }
 
-pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<Put, CommandError> {
+pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<AiResourceWrite, CommandError> {
     if put.contents.len() > VERSIONS_MAX {
         return Err(CommandError::Malformed("too many content items in a resource"));
     }
     let contents = put.contents.into_iter();
-    let contents = contents.map(|one| Ok((name(one.version)?, one.content)));
-    Ok(Put {
+    let contents = contents.map(|one| Ok((name_from_wire(one.version)?, one.content)));
+    Ok(AiResourceWrite {
         key: Key {
             kind: Kind::parse(&put.kind).ok_or(CommandError::Kind)?,
             namespace: namespace_from_wire(&put.namespace)?,
-            name: name(put.name)?,
+            name: name_from_wire(put.name)?,
         },
         expected: put.expected,
         resource: put.resource.map(resource_from_wire).transpose()?,
@@ -45,7 +45,7 @@ pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<Put, Command
 }
 
 /// Validates a string that becomes part of a row key.
-fn name(text: String) -> Result<Box<str>, CommandError> {
+fn name_from_wire(text: String) -> Result<Box<str>, CommandError> {
     if text.is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(CommandError::Malformed("invalid resource name"));
     }
@@ -117,7 +117,7 @@ fn version_to_wire(stored: &StoredVersion) -> wire::ResourceVersion {
 
 fn version_from_wire(stored: wire::ResourceVersion) -> Result<StoredVersion, CommandError> {
     Ok(StoredVersion {
-        version: name(stored.version)?,
+        version: name_from_wire(stored.version)?,
         state: match stored.state {
             0 => State::Draft,
             1 => State::Online,

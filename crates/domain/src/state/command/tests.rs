@@ -30,7 +30,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         effect: Some("effect".into()),
         schema: Some("schema".into()),
         encrypted_data_key: "key".into(),
-        expectation: Expectation::Md5(Md5::of(b"before")),
+        expectation: PublishPrecondition::Md5(Md5::of(b"before")),
         ..Publish::new(key.clone(), "a: 1", authorship.clone())
     };
     let wanted = NamespaceData {

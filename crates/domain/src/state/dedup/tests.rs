@@ -15,7 +15,7 @@ fn operation(node: u64, incarnation: u64, boot: u64, counter: u64) -> OperationI
     }
 }
 
-fn opened() -> Sessions {
+fn sessions_with_open_session() -> Sessions {
     let mut sessions = Sessions::default();
     sessions.open(operation(1, 5, 1, 1), None);
     sessions
@@ -41,26 +41,29 @@ fn members(of: &[(u64, u64)]) -> Configuration {
 
 #[test]
 fn window_advances_with_newest_counter() {
-    let mut sessions = opened();
+    let mut sessions = sessions_with_open_session();
     for counter in [1, 2, 100] {
-        assert_eq!(sessions.check(operation(1, 5, 1, counter), 1), DedupResult::Fresh);
-        sessions.record(operation(1, 5, 1, counter), OUTCOME);
+        assert_eq!(
+            sessions.check_duplicate(operation(1, 5, 1, counter), 1),
+            DedupResult::Fresh
+        );
+        sessions.record_outcome(operation(1, 5, 1, counter), OUTCOME);
     }
     let newest = operation(1, 5, 1, DEDUP_WINDOW + 1);
-    assert_eq!(sessions.check(newest, 1), DedupResult::Fresh);
-    sessions.record(newest, OUTCOME);
+    assert_eq!(sessions.check_duplicate(newest, 1), DedupResult::Fresh);
+    sessions.record_outcome(newest, OUTCOME);
     assert_eq!(
-        sessions.check(operation(1, 5, 1, 1), 1),
+        sessions.check_duplicate(operation(1, 5, 1, 1), 1),
         DedupResult::Unknown,
         "just out of the window"
     );
     assert_eq!(
-        sessions.check(operation(1, 5, 1, 2), 1),
+        sessions.check_duplicate(operation(1, 5, 1, 2), 1),
         DedupResult::Repeated(OUTCOME),
         "just inside"
     );
     assert_eq!(
-        sessions.check(operation(1, 5, 1, 3), 1),
+        sessions.check_duplicate(operation(1, 5, 1, 3), 1),
         DedupResult::Fresh,
         "never seen"
     );
@@ -70,36 +73,39 @@ fn window_advances_with_newest_counter() {
 
 #[test]
 fn extreme_counters_and_watermarks_are_harmless() {
-    let mut sessions = opened();
+    let mut sessions = sessions_with_open_session();
     assert_eq!(
-        sessions.check(operation(1, 5, 1, 7), u64::MAX),
+        sessions.check_duplicate(operation(1, 5, 1, 7), u64::MAX),
         DedupResult::Fresh,
         "above itself: taken as itself"
     );
-    assert_eq!(sessions.check(operation(1, 5, 1, 6), 0), DedupResult::Unknown);
     assert_eq!(
-        sessions.check(operation(1, 5, 1, u64::MAX), 0),
+        sessions.check_duplicate(operation(1, 5, 1, 6), 0),
+        DedupResult::Unknown
+    );
+    assert_eq!(
+        sessions.check_duplicate(operation(1, 5, 1, u64::MAX), 0),
         DedupResult::Fresh
     );
-    sessions.record(operation(1, 5, 1, u64::MAX), OUTCOME);
+    sessions.record_outcome(operation(1, 5, 1, u64::MAX), OUTCOME);
     assert_eq!(
-        sessions.check(operation(1, 5, 1, u64::MAX), 0),
+        sessions.check_duplicate(operation(1, 5, 1, u64::MAX), 0),
         DedupResult::Repeated(OUTCOME)
     );
     assert_eq!(
         sessions
             .get(NodeId(1))
             .expect("a session")
-            .block(u64::MAX / OUTCOME_BLOCK_SIZE)
+            .block_outcomes(u64::MAX / OUTCOME_BLOCK_SIZE)
             .count(),
         1
     );
 }
 
 #[test]
-fn only_newer_boot_of_member_opens_session() {
-    let mut sessions = opened();
-    sessions.record(operation(1, 5, 1, 9), OUTCOME);
+fn only_later_run_of_member_opens_session() {
+    let mut sessions = sessions_with_open_session();
+    sessions.record_outcome(operation(1, 5, 1, 9), OUTCOME);
     let present = sessions.clone();
     sessions.open(operation(1, 5, 1, 1), None);
     sessions.open(operation(1, 5, 0, 1), None);
@@ -107,32 +113,47 @@ fn only_newer_boot_of_member_opens_session() {
     sessions.open(operation(1, 5, 2, 1), Some(&members(&[(1, 6)])));
     assert_eq!(sessions, present);
     sessions.open(operation(1, 5, 2, 1), Some(&members(&[(1, 5)])));
-    assert_eq!(sessions.check(operation(1, 5, 1, 9), 1), DedupResult::Unknown);
-    assert_eq!(sessions.check(operation(1, 5, 2, 9), 1), DedupResult::Fresh);
+    assert_eq!(
+        sessions.check_duplicate(operation(1, 5, 1, 9), 1),
+        DedupResult::Unknown
+    );
+    assert_eq!(
+        sessions.check_duplicate(operation(1, 5, 2, 9), 1),
+        DedupResult::Fresh
+    );
 }
 
 #[test]
 fn any_new_incarnation_opens_session_after_removal() {
-    let mut sessions = opened();
+    let mut sessions = sessions_with_open_session();
     sessions.close_non_member_sessions(&members(&[(2, 1)]));
-    assert_eq!(sessions.check(operation(1, 5, 1, 1), 1), DedupResult::Unknown);
+    assert_eq!(
+        sessions.check_duplicate(operation(1, 5, 1, 1), 1),
+        DedupResult::Unknown
+    );
     let back = members(&[(1, 3)]);
     sessions.open(operation(1, 5, 9, 1), Some(&back));
     assert_eq!(
-        sessions.check(operation(1, 5, 9, 1), 1),
+        sessions.check_duplicate(operation(1, 5, 9, 1), 1),
         DedupResult::Unknown,
         "not a member any more"
     );
     sessions.open(operation(1, 3, 1, 1), Some(&back));
-    assert_eq!(sessions.check(operation(1, 3, 1, 1), 1), DedupResult::Fresh);
+    assert_eq!(
+        sessions.check_duplicate(operation(1, 3, 1, 1), 1),
+        DedupResult::Fresh
+    );
 }
 
 #[test]
 fn changes_include_every_dirty_row() {
-    let mut sessions = opened();
+    let mut sessions = sessions_with_open_session();
     for counter in [1, 2, 64, 200] {
-        assert_eq!(sessions.check(operation(1, 5, 1, counter), 1), DedupResult::Fresh);
-        sessions.record(operation(1, 5, 1, counter), OUTCOME);
+        assert_eq!(
+            sessions.check_duplicate(operation(1, 5, 1, counter), 1),
+            DedupResult::Fresh
+        );
+        sessions.record_outcome(operation(1, 5, 1, counter), OUTCOME);
     }
     let changes = sessions.take_changes();
     assert_eq!(changes.sessions, BTreeSet::from([NodeId(1)]));
@@ -141,10 +162,20 @@ fn changes_include_every_dirty_row() {
         BTreeSet::from([(NodeId(1), 0), (NodeId(1), 1), (NodeId(1), 3)])
     );
     // The watermark removes the first block and leaves all others complete.
-    assert_eq!(sessions.check(operation(1, 5, 1, 201), 3), DedupResult::Fresh);
+    assert_eq!(
+        sessions.check_duplicate(operation(1, 5, 1, 201), 3),
+        DedupResult::Fresh
+    );
     let changes = sessions.take_changes();
     assert_eq!(changes.sessions, BTreeSet::from([NodeId(1)]));
     assert_eq!(changes.blocks, BTreeSet::from([(NodeId(1), 0)]));
-    assert_eq!(sessions.get(NodeId(1)).expect("a session").block(0).count(), 0);
+    assert_eq!(
+        sessions
+            .get(NodeId(1))
+            .expect("a session")
+            .block_outcomes(0)
+            .count(),
+        0
+    );
     assert_eq!(sessions.take_changes(), DirtyRows::default());
 }

@@ -6,11 +6,11 @@ use storage::TablesView;
 
 use super::{ReadError, Reader};
 use crate::kinds::Action;
-use crate::state::audit::{Head, Record};
+use crate::state::audit::{AuditRowRange, Record};
 use crate::state::rows;
 
 /// Number of rows that are read in one scan.
-const SCAN_ROWS: u64 = 512;
+const ROWS_PER_SCAN: u64 = 512;
 
 /// A contiguous range of audit rows, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,11 +28,11 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn audit_since(&self, from: u64, rows_max: usize) -> Result<AuditRows, ReadError> {
+    pub fn audit_rows_from_number(&self, from: u64, rows_max: usize) -> Result<AuditRows, ReadError> {
         let tables = self.tables()?;
-        let Head { oldest, next } = head(&tables)?;
+        let AuditRowRange { oldest, next } = read_audit_row_range(&tables)?;
         let numbers = (from.max(oldest)..next).take(rows_max);
-        let rows = numbers.map(|number| Ok((number, record(&tables, number)?)));
+        let rows = numbers.map(|number| Ok((number, read_audit_record(&tables, number)?)));
         let rows = rows.collect::<Result<_, ReadError>>()?;
         self.check_not_reloading(AuditRows { rows, oldest, next })
     }
@@ -42,17 +42,17 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn audit(
+    pub fn for_each_audit_row(
         &self,
         below: Option<u64>,
         mut found: impl FnMut(u64, Record) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables)?;
+        let head = read_audit_row_range(&tables)?;
         let mut end = below.unwrap_or(head.next).min(head.next);
         // A scan reads each block once, whereas a lookup per row would read it many times.
         while end > head.oldest {
-            let start = end.saturating_sub(SCAN_ROWS).max(head.oldest);
+            let start = end.saturating_sub(ROWS_PER_SCAN).max(head.oldest);
             let keys = (rows::audit::key(start), rows::audit::key(end));
             let scanned = tables.scan_range(rows::audit::AUDIT, &keys.0..&keys.1);
             for (key, row) in scanned.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
@@ -71,21 +71,21 @@ impl Reader {
     /// See [`ReadError`].
     pub fn oldest_audit_ms(&self) -> Result<Option<i64>, ReadError> {
         let tables = self.tables()?;
-        let head = head(&tables)?;
+        let head = read_audit_row_range(&tables)?;
         if head.oldest == head.next {
             return self.check_not_reloading(None);
         }
-        self.check_not_reloading(Some(record(&tables, head.oldest)?.at_ms))
+        self.check_not_reloading(Some(read_audit_record(&tables, head.oldest)?.at_ms))
     }
 }
 
-fn head(tables: &TablesView) -> Result<Head, ReadError> {
+fn read_audit_row_range(tables: &TablesView) -> Result<AuditRowRange, ReadError> {
     let row = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
     Ok(row.map(rows::audit::read_head).transpose()?.unwrap_or_default())
 }
 
 /// Reads an audit row. A damaged row that an operator has discarded is returned as a placeholder.
-fn record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
+fn read_audit_record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
     let row = tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
     Ok(row
         .map(rows::audit::read_record)

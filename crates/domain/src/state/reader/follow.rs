@@ -1,7 +1,7 @@
 //! Reads the sync task and its records.
 
 use super::{ReadError, Reader};
-use crate::follow::{Report, SyncKey, SyncRecord, SyncTask};
+use crate::follow::{SyncKey, SyncProgressJson, SyncRecord, SyncTask};
 use crate::model::ConfigKey;
 use crate::state::rows::follow as rows;
 
@@ -10,14 +10,14 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn sync_task_with_report(&self) -> Result<Option<(SyncTask, Report)>, ReadError> {
+    pub fn sync_task_with_report(&self) -> Result<Option<(SyncTask, SyncProgressJson)>, ReadError> {
         let row = self.tables.get(rows::SYNC_TASK, &rows::task_key())?;
         self.check_not_reloading(row.map(rows::read_task).transpose()?)
     }
 
     /// Returns the keys of the configs that have gray versions.
-    pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
-        self.view.load().store.keys_with_grays()
+    pub fn keys_with_gray_versions(&self) -> Vec<ConfigKey> {
+        self.view.load().store.keys_with_gray_versions()
     }
 
     /// Returns the sync record for one key.

@@ -18,6 +18,6 @@ impl Reader {
             let (key, row) = row?;
             found(rows::read_key(&key)?, rows::read_lock(row)?);
         }
-        self.check_not_reloading(tables.applied().id.index)
+        self.check_not_reloading(tables.applied_position().id.index)
     }
 }

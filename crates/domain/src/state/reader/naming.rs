@@ -7,7 +7,7 @@ use raft::Index;
 
 use super::{ReadError, Reader};
 use crate::model::{Endpoint, ServiceKey};
-use crate::naming::{InstanceOverride, Replicated, ServiceMetadata, StoredInstance};
+use crate::naming::{InstanceOverride, ReplicatedNamingValue, ServiceMetadata, StoredInstance};
 use crate::state::rows::{follow, naming as rows};
 
 /// An instance override, with the data that the leader needs to maintain it.
@@ -70,12 +70,15 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`]; `found` may have been called for some items before.
-    pub fn for_each_naming_item(&self, mut found: impl FnMut(Replicated)) -> Result<Index, ReadError> {
+    pub fn for_each_naming_item(
+        &self,
+        mut found: impl FnMut(ReplicatedNamingValue),
+    ) -> Result<Index, ReadError> {
         let tables = self.tables()?;
         for row in tables.scan(rows::SERVICES, &[]) {
             let (key, row) = row?;
             let (set, _) = rows::read_service(row)?;
-            found(Replicated::Service {
+            found(ReplicatedNamingValue::Service {
                 service: rows::read_service_key(&key)?,
                 set: Some(set),
             });
@@ -83,7 +86,7 @@ impl Reader {
         for row in tables.scan(rows::CLUSTERS, &[]) {
             let (key, row) = row?;
             let (service, cluster) = rows::read_cluster_key(&key)?;
-            found(Replicated::Cluster {
+            found(ReplicatedNamingValue::Cluster {
                 service,
                 cluster: Arc::from(cluster),
                 set: Some(rows::read_cluster(row)?),
@@ -94,7 +97,7 @@ impl Reader {
             let (key, row) = row?;
             let (service, endpoint) = rows::read_override_key(&key)?;
             let (set, _) = rows::read_instance_override(row)?;
-            found(Replicated::Override {
+            found(ReplicatedNamingValue::Override {
                 service,
                 endpoint,
                 set: Some(set),
@@ -103,22 +106,22 @@ impl Reader {
         for row in tables.scan(rows::INSTANCES, &[]) {
             let (key, row) = row?;
             let (service, endpoint) = rows::read_instance_key(&key)?;
-            found(Replicated::Instance {
+            found(ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
                 set: Some(rows::read_instance(row)?),
             });
         }
-        for row in tables.scan(follow::COPIES, &[]) {
+        for row in tables.scan(follow::SYNCED_INSTANCES, &[]) {
             let (key, row) = row?;
             let (service, endpoint) = rows::read_instance_key(&key)?;
-            found(Replicated::Copy {
+            found(ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
                 set: Some(rows::read_instance(row)?),
             });
         }
-        self.check_not_reloading(tables.applied().id.index)
+        self.check_not_reloading(tables.applied_position().id.index)
     }
 
     /// Names and values of the naming switches that were set for all nodes.

@@ -7,7 +7,7 @@ use storage::Table;
 use super::{ReadError, Reader};
 use crate::kinds::{StorageLocation, StoredKind, document, tables};
 use crate::model::NamespaceId;
-use crate::proposal::{Phase, Proposal};
+use crate::proposal::{Proposal, ProposalStatus};
 
 impl Reader {
     /// Returns the number of objects in a namespace for each [namespaced kind](StoredKind::is_namespaced). Only open
@@ -18,11 +18,11 @@ impl Reader {
     pub fn object_counts(&self, namespace: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>, ReadError> {
         let kinds = StoredKind::ALL.iter().filter(|kind| kind.is_namespaced());
         kinds
-            .map(|&kind| Ok((kind, self.count(kind, namespace)?)))
+            .map(|&kind| Ok((kind, self.count_objects(kind, namespace)?)))
             .collect()
     }
 
-    fn count(&self, kind: StoredKind, namespace: &NamespaceId) -> Result<usize, ReadError> {
+    fn count_objects(&self, kind: StoredKind, namespace: &NamespaceId) -> Result<usize, ReadError> {
         use StoredKind as K;
         let id = namespace.as_str();
         Ok(match kind {
@@ -30,28 +30,31 @@ impl Reader {
             K::Config | K::McpServer | K::Agent => {
                 let is_counted = |group: &str| match kind.storage_location() {
                     StorageLocation::Groups(groups) => groups.first() == Some(&group),
-                    StorageLocation::Tables(_) | StorageLocation::Prefix(..) => K::of_group(group) == kind,
+                    StorageLocation::Tables(_) | StorageLocation::Prefix(..) => {
+                        K::from_config_group(group) == kind
+                    }
                 };
                 let mut count = 0;
                 self.for_each_key(namespace, |key| count += usize::from(is_counted(key.group())));
                 count
             }
-            K::Variant => self.count_rows(tables::GRAYS, &[id])?,
+            K::Variant => self.count_rows(tables::GRAY_VERSIONS, &[id])?,
             K::History => self.count_rows(tables::HISTORY_HEADS, &[id])?,
-            K::Prompt => self.count_rows(tables::RESOURCES, &["prompt", id])?,
-            K::Skill => self.count_rows(tables::RESOURCES, &["skill", id])?,
+            K::Prompt => self.count_rows(tables::AI_RESOURCES, &["prompt", id])?,
+            K::Skill => self.count_rows(tables::AI_RESOURCES, &["skill", id])?,
             K::Service => self.count_rows(tables::SERVICES, &[id])?,
             K::Instance => self.count_rows(tables::INSTANCES, &[id])?,
             K::Override => self.count_rows(tables::OVERRIDES, &[id])?,
             K::Proposal => {
                 let is_counted =
-                    |one: &&Proposal| one.phase == Phase::Open && affects_namespace(one, namespace);
+                    |one: &&Proposal| one.phase == ProposalStatus::Open && affects_namespace(one, namespace);
                 self.proposals()?.iter().filter(is_counted).count()
             }
-            K::ApprovalRule => self.approval_rules().of(namespace).len(),
+            K::ApprovalRule => self.approval_rules().for_namespace(namespace).len(),
             K::SyntaxRule | K::NamespaceSetting | K::Quota => {
-                let is_counted =
-                    |name: &&str| document::namespace_in(name) == Some(namespace.as_public_str());
+                let is_counted = |name: &&str| {
+                    document::namespace_from_document_name(name) == Some(namespace.as_public_str())
+                };
                 self.documents().names(kind).filter(is_counted).count()
             }
             K::Membership

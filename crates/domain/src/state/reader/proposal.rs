@@ -14,7 +14,7 @@ use crate::model::{Md5, NamespaceId};
 use crate::proposal::resource::ResourceView;
 use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
 use crate::proposal::{
-    Actor, ApprovalContext, Approvals, Edit, PROPOSAL_RETENTION_MS, Phase, Proposal, ProposalIndex,
+    Actor, ApprovalContext, Approvals, Edit, PROPOSAL_RETENTION_MS, Proposal, ProposalIndex, ProposalStatus,
     ProposedChange, PublishedVersion, Rules,
 };
 use crate::state::rows::{proposal as rows, resource};
@@ -52,11 +52,11 @@ impl Reader {
     }
 
     /// Returns a view of the users at `now_ms` for approval checks, according to the feature level of the cluster.
-    pub fn people<'a>(&self, directory: &'a Directory, now_ms: i64) -> ApprovalContext<'a> {
+    pub fn approval_context<'a>(&self, directory: &'a Directory, now_ms: i64) -> ApprovalContext<'a> {
         ApprovalContext {
             directory,
             now_ms,
-            has_ids: self.has(Feature::ProposalChecks),
+            has_ids: self.has_feature(Feature::ProposalChecks),
         }
     }
 
@@ -65,7 +65,7 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn scheduled_proposals(&self) -> Result<Vec<Proposal>, ReadError> {
-        let timetable = self.ledger().scheduled().into_iter();
+        let timetable = self.proposal_index().scheduled_proposals().into_iter();
         timetable
             .filter_map(|(_, id)| self.proposal(id).transpose())
             .collect()
@@ -80,17 +80,21 @@ impl Reader {
         proposals: Vec<Proposal>,
         now_ms: i64,
     ) -> Result<Vec<ProposalView>, ReadError> {
-        let (rules, directory, timed) = (self.approval_rules(), self.access(), self.scheduled_proposals()?);
+        let (rules, directory, timed) = (
+            self.approval_rules(),
+            self.access_directory(),
+            self.scheduled_proposals()?,
+        );
         let show = |proposal: Proposal| -> Result<ProposalView, ReadError> {
             // Rules and permissions may have changed since the proposal ended.
-            let (mut approvals, mut is_outdated) = (Approvals::of_finished(&proposal), false);
-            if proposal.phase == Phase::Open {
-                approvals = proposal.approvals_at(&rules, self.people(&directory, now_ms));
+            let (mut approvals, mut is_outdated) = (Approvals::for_finished_proposal(&proposal), false);
+            if proposal.phase == ProposalStatus::Open {
+                approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
                 for one in &proposal.configs {
                     is_outdated = is_outdated || self.is_outdated(&proposal, one, &timed)?;
                 }
                 is_outdated |= proposal.rules.as_ref().is_some_and(|wanted| {
-                    rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
+                    rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
                 });
             }
             Ok(ProposalView {
@@ -132,8 +136,8 @@ impl Reader {
     /// Returns the current version of the config that a change targets.
     pub fn current_version(&self, proposed: &ProposedChange) -> Option<PublishedVersion> {
         let key = proposed.key();
-        let (formal, grays) = (self.get(&key), self.grays(&key));
-        PublishedVersion::of(&StoredConfigVersions { formal, grays }, &proposed.gray_name)
+        let (formal, grays) = (self.get(&key), self.gray_versions(&key));
+        PublishedVersion::from_stored_versions(&StoredConfigVersions { formal, grays }, &proposed.gray_name)
     }
 
     /// Whether the base of a change has been modified, or will never be published.
@@ -150,11 +154,9 @@ impl Reader {
             return Ok(one.resource_revision != Some(revision));
         }
         let live = self.current_version(one);
-        let is_awaited = |(_, before): (u64, &ProposedChange)| before.is_based_on(live.as_ref());
-        Ok(
-            !one.is_based_on(live.as_ref())
-                && !self.predecessor_changes(proposal, one, timed).any(is_awaited),
-        )
+        let is_awaited = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
+        Ok(!one.base_version_matches(live.as_ref())
+            && !self.predecessor_changes(proposal, one, timed).any(is_awaited))
     }
 
     /// Returns the earlier scheduled changes that a change builds on, with their proposal numbers, earliest first.
@@ -164,16 +166,16 @@ impl Reader {
         one: &'a ProposedChange,
         timed: &'a [Proposal],
     ) -> impl Iterator<Item = (u64, &'a ProposedChange)> + use<'a> {
-        let has_checks = self.has(Feature::ProposalChecks);
+        let has_checks = self.has_feature(Feature::ProposalChecks);
         let before = timed
             .iter()
-            .filter(move |other| has_checks && other.is_before(proposal));
+            .filter(move |other| has_checks && other.is_scheduled_earlier(proposal));
         let changes = before.flat_map(|other| other.configs.iter().map(move |change| (other.id, change)));
-        changes.filter(move |(_, change)| one.builds_on(change))
+        changes.filter(move |(_, change)| one.depends_on_change(change))
     }
 
     fn current_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
-        let row = self.tables.get(resource::RESOURCES, &resource::key(key))?;
+        let row = self.tables.get(resource::AI_RESOURCES, &resource::key(key))?;
         self.check_not_reloading(row.map(resource::read_resource).transpose()?)
     }
 
@@ -181,25 +183,26 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn review(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
+    pub fn review_contents(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
         let Some(row) = self
             .tables
             .get(rows::PROPOSAL_CONTENTS, &rows::key(proposal.id))?
         else {
             return self.check_not_reloading(Vec::new());
         };
-        if proposal.has_resource() {
-            return self.review_resource(row, proposal).map(Vec::from_iter);
+        if proposal.changes_ai_resource() {
+            return self.resource_review_content(row, proposal).map(Vec::from_iter);
         }
         let (steps, timed) = (rows::read_contents(row)?, self.scheduled_proposals()?);
         let mut texts = Vec::new();
         for (step, one) in steps.iter().zip(&proposal.configs) {
             // Permissions were checked for the configs of `proposal`, and it may have been revised since.
-            if !ProposedChange::of_step(step).has_same_target(one) {
+            if !ProposedChange::from_batch_step(step).has_same_target(one) {
                 break;
             }
             let live = self.current_version(one);
-            let mut text = ProposedContent::of_config(one, publish_of_step(step), live.as_ref());
+            let mut text =
+                ProposedContent::from_config_change(one, step_publish_request(step), live.as_ref());
             text.is_outdated = self.is_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
@@ -213,9 +216,9 @@ impl Reader {
                 let steps = self.proposal_contents(id)?;
                 let same = steps
                     .iter()
-                    .rfind(|other| ProposedChange::of_step(other).has_same_target(one));
+                    .rfind(|other| ProposedChange::from_batch_step(other).has_same_target(one));
                 let content = same
-                    .and_then(publish_of_step)
+                    .and_then(step_publish_request)
                     .map(|publish| lossy_text(&publish.content));
                 text.earlier = Some(EarlierScheduledChange { id, content });
             }
@@ -224,12 +227,16 @@ impl Reader {
         self.check_not_reloading(texts)
     }
 
-    fn review_resource(&self, row: Bytes, proposal: &Proposal) -> Result<Option<ProposedContent>, ReadError> {
+    fn resource_review_content(
+        &self,
+        row: Bytes,
+        proposal: &Proposal,
+    ) -> Result<Option<ProposedContent>, ReadError> {
         let put = rows::read_resource(row)?;
         if !proposal
             .configs
             .iter()
-            .all(|one| ProposedChange::of_resource(&put).has_same_target(one))
+            .all(|one| ProposedChange::from_ai_resource_write(&put).has_same_target(one))
         {
             return Ok(None);
         }
@@ -241,10 +248,10 @@ impl Reader {
         };
         let (before, after) = (live.as_ref(), put.resource.as_ref());
         let shown = after
-            .map(|after| ResourceView::of(kind, after, before, proposed))
+            .map(|after| ResourceView::for_comparison(kind, after, before, proposed))
             .transpose()?;
         let live_resource = before
-            .map(|before| ResourceView::of(kind, before, after, stored))
+            .map(|before| ResourceView::for_comparison(kind, before, after, stored))
             .transpose()?;
         Ok(Some(ProposedContent {
             content: shown.as_ref().map(ToString::to_string),
@@ -261,8 +268,8 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn proposal_warnings(&self, shown: &ProposalView, now_ms: i64) -> Result<Vec<String>, ReadError> {
-        let (proposal, directory) = (&shown.proposal, self.access());
-        if proposal.phase != Phase::Open {
+        let (proposal, directory) = (&shown.proposal, self.access_directory());
+        if proposal.phase != ProposalStatus::Open {
             return Ok(Vec::new());
         }
         let mut warnings = Vec::new();
@@ -275,9 +282,9 @@ impl Reader {
                 None => Warning::Nobody,
             });
         }
-        if let Some(due_ms) = proposal.due_ms() {
-            let then = self.people(&directory, due_ms);
-            let given = proposal.approvals_at(&self.approval_rules(), then).given;
+        if let Some(due_ms) = proposal.scheduled_time_ms() {
+            let then = self.approval_context(&directory, due_ms);
+            let given = proposal.current_approvals(&self.approval_rules(), then).given;
             if !proposal.scheduler_may_publish(then) || given < shown.given.min(shown.needed) {
                 warnings.push(Warning::RightsEnd);
             }
@@ -297,10 +304,16 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn preview_warnings(&self, change: ProposalEdit, author: &Author) -> Result<Vec<String>, ReadError> {
-        let (directory, index, configs) = (self.access(), self.applied().0 + 1, change.proposed());
+        let (directory, index, configs) = (
+            self.access_directory(),
+            self.applied_index().0 + 1,
+            change.proposed_changes(),
+        );
         let who = Actor {
             name: &author.user,
-            account: self.people(&directory, author.now_ms).account(&author.user),
+            account: self
+                .approval_context(&directory, author.now_ms)
+                .account_id(&author.user),
             address: &author.address,
             is_person: author.standing == AuthorType::Person && directory.user(&author.user).is_some(),
             since: 0,
@@ -314,7 +327,7 @@ impl Reader {
                 if let Some(wanted) = &rules {
                     proposal.old_rules = self
                         .approval_rules()
-                        .of(&NamespaceId::new(&wanted.namespace_id))
+                        .for_namespace(&NamespaceId::new(&wanted.namespace_id))
                         .to_vec();
                 }
                 (Proposal { rules, ..proposal }, time)
@@ -353,22 +366,22 @@ impl Reader {
 
     /// Whether an open proposal has too few eligible approvers to ever be approved.
     fn has_too_few_approvers(&self, shown: &ProposalView, now_ms: i64) -> Result<bool, ReadError> {
-        let (proposal, directory) = (&shown.proposal, self.access());
-        let (people, mut missing) = (self.people(&directory, now_ms), shown.needed);
+        let (proposal, directory) = (&shown.proposal, self.access_directory());
+        let (people, mut missing) = (self.approval_context(&directory, now_ms), shown.needed);
         for (name, user) in directory.users() {
             if missing == 0 {
                 break;
             }
             if user.created > proposal.id
                 || proposal.editors.contains(name)
-                || !proposal.may_be_published_by(name, people)
+                || !proposal.has_publish_permission(name, people)
             {
                 continue;
             }
             let since = self
                 .tables
                 .get(rows::CREDENTIAL_INDEXES, name.as_bytes())?
-                .map(rows::read_index);
+                .map(rows::read_credential_index);
             missing -= u32::from(
                 since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
             );
@@ -383,13 +396,16 @@ impl Reader {
     }
 
     /// Authors and times of all proposals, from memory.
-    pub fn ledger(&self) -> Arc<ProposalIndex> {
+    pub fn proposal_index(&self) -> Arc<ProposalIndex> {
         self.ledger.load_full()
     }
 
     /// Returns the next scheduled publish time, as Unix time in milliseconds; `None` if no proposal is scheduled.
-    pub fn next_due_ms(&self) -> Option<i64> {
-        self.ledger().scheduled().first().map(|(due_ms, _)| *due_ms)
+    pub fn next_scheduled_time_ms(&self) -> Option<i64> {
+        self.proposal_index()
+            .scheduled_proposals()
+            .first()
+            .map(|(due_ms, _)| *due_ms)
     }
 
     /// Returns the approval rules, from memory.
@@ -404,7 +420,7 @@ impl Reader {
 }
 
 /// Returns the publish in a step; `None` for a removal.
-fn publish_of_step(step: &Step) -> Option<&Publish> {
+fn step_publish_request(step: &Step) -> Option<&Publish> {
     match &step.change {
         StepChange::Publish(publish) => Some(publish),
         StepChange::Remove(_) => None,

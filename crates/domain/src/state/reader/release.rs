@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 
 use super::{ReadError, Reader, history_error, stored_rows};
-use crate::config::History;
-use crate::config::batch::{self, BatchStepError, Expected, Step, StoredConfigVersions};
+use crate::config::ConfigHistoryRow;
+use crate::config::batch::{self, BatchStepError, Step, StepPrecondition, StoredConfigVersions};
 use crate::model::{ConfigKey, NamespaceId};
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
@@ -21,7 +21,7 @@ impl Reader {
     pub fn for_each_change(
         &self,
         namespace: Option<&NamespaceId>,
-        mut found: impl FnMut(History) -> ControlFlow<()>,
+        mut found: impl FnMut(ConfigHistoryRow) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         let tables = self.tables()?;
         for head in tables.scan(rows::HISTORY_HEADS, &[]) {
@@ -47,16 +47,16 @@ impl Reader {
         let decide = |steps: &[Step]| {
             let stored = |key: &ConfigKey| StoredConfigVersions {
                 formal: self.get(key),
-                grays: self.grays(key),
+                grays: self.gray_versions(key),
             };
-            batch::decide(steps, stored, |position| {
-                allocate_ids(self.applied(), position as u64)
+            batch::evaluate_batch(steps, stored, |position| {
+                allocate_ids(self.applied_index(), position as u64)
             })
             .err()
         };
         match command {
             Command::ConfigPut(publish) => {
-                let step = Step::publish((**publish).clone(), Expected::Anything);
+                let step = Step::publish((**publish).clone(), StepPrecondition::Anything);
                 decide(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
                     BatchStepError::Unexpected => Outcome::CasMismatch,

@@ -12,7 +12,7 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`]; `found` may have been called for some before.
     pub fn for_each_resource(&self, mut found: impl FnMut(Key, Resource)) -> Result<(), ReadError> {
-        for row in self.tables()?.scan(rows::RESOURCES, &[]) {
+        for row in self.tables()?.scan(rows::AI_RESOURCES, &[]) {
             let (key, row) = row?;
             found(rows::read_key(&key)?, rows::read_resource(row)?);
         }
@@ -26,7 +26,7 @@ impl Reader {
     pub fn resource_content(&self, key: &Key, version: &str) -> Result<Option<Bytes>, ReadError> {
         let content = self
             .tables
-            .get(rows::CONTENTS, &rows::content_key(key, version))?;
+            .get(rows::AI_RESOURCE_CONTENTS, &rows::content_key(key, version))?;
         self.check_not_reloading(content)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use storage::{Table, TablesView};
 
 use super::{ReadError, Reader};
-use crate::state::apply::{day_end_ms, day_of};
+use crate::state::apply::{day_end_ms, epoch_day};
 use crate::state::{RetainedRow, rows};
 
 /// The oldest rows of the history, in the order in which a trim removes them.
@@ -36,7 +36,7 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn first_retained_row(&self, before_ms: i64) -> Result<Option<RetainedRow>, ReadError> {
-        let (tables, first_day) = (self.tables()?, day_of(before_ms));
+        let (tables, first_day) = (self.tables()?, epoch_day(before_ms));
         let mut first: Option<RetainedRow> = None;
         for day_row in tables.scan_range(
             rows::HISTORY_DAYS,

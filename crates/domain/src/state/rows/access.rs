@@ -14,21 +14,21 @@ use crate::access::{
 };
 use crate::state::command::{account_from_wire, account_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{PERMISSIONS, ROLES, SETTINGS, TOKENS, USERS};
+pub(in crate::state) use crate::kinds::tables::{AUTH_SETTINGS, PERMISSIONS, ROLES, TOKENS, USERS};
 
 /// All tables of this module.
-pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, SETTINGS, TOKENS];
+pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, AUTH_SETTINGS, TOKENS];
 
 const INITIALIZED_KEY: &str = "begun";
-const SECRET: &str = "secret";
+const CLUSTER_SECRET_KEY: &str = "secret";
 /// Token signing secrets other than the cluster secret. Since feature level 3.
-const SECRETS: &str = "secrets";
+const OTHER_SECRETS_KEY: &str = "secrets";
 const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the access revision. Since feature level 5.
-const REVISION: &str = "revision";
+const ACCESS_REVISION_KEY: &str = "revision";
 
 /// Table, key and new value of the row affected by a change; `None` to remove the row.
-pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option<Bytes>) {
+pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u8>, Option<Bytes>) {
     let there = |there: &bool| there.then(Bytes::new);
     let setting = |value: &str| {
         let row = wire::AccessSettingRow { value: value.into() };
@@ -51,9 +51,13 @@ pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option
             join_key_parts(&[role, resource, actions.as_str()]),
             there(is),
         ),
-        DirectoryChange::Begun => (SETTINGS, INITIALIZED_KEY.into(), setting("")),
-        DirectoryChange::Secret(secret) => (SETTINGS, SECRET.into(), setting(secret)),
-        DirectoryChange::Revision(index) => (SETTINGS, REVISION.into(), setting(&index.to_string())),
+        DirectoryChange::Begun => (AUTH_SETTINGS, INITIALIZED_KEY.into(), setting("")),
+        DirectoryChange::Secret(secret) => (AUTH_SETTINGS, CLUSTER_SECRET_KEY.into(), setting(secret)),
+        DirectoryChange::Revision(index) => (
+            AUTH_SETTINGS,
+            ACCESS_REVISION_KEY.into(),
+            setting(&index.to_string()),
+        ),
         DirectoryChange::Secrets(secrets) => {
             let former = secrets.former.iter().map(|former| wire::FormerSecret {
                 secret: former.secret.to_string(),
@@ -65,11 +69,15 @@ pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option
                 set: secrets.set.iter().map(ToString::to_string).collect(),
                 former: former.collect(),
             };
-            (SETTINGS, SECRETS.into(), Some(row.encode_to_vec().into()))
+            (
+                AUTH_SETTINGS,
+                OTHER_SECRETS_KEY.into(),
+                Some(row.encode_to_vec().into()),
+            )
         }
         DirectoryChange::LoginsRequired(required) => {
             let row = if *required { setting("") } else { None };
-            (SETTINGS, AUTH_REQUIRED_KEY.into(), row)
+            (AUTH_SETTINGS, AUTH_REQUIRED_KEY.into(), row)
         }
         DirectoryChange::Token(name, token) => {
             let row = token.as_ref().map(|token| {
@@ -118,7 +126,7 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
         None => None,
     };
     Ok(User {
-        password: PasswordHash::stored(&row.password),
+        password: PasswordHash::from_stored_hash(&row.password),
         created: row.created,
         tokens_since: row.tokens_since,
         company,
@@ -127,7 +135,7 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
 }
 
 /// The row of a user without the hash of the password.
-pub(in crate::state) fn without_password(row: Bytes) -> Result<Bytes, RowError> {
+pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     let mut row = wire::UserRow::decode(row).map_err(row_error("users"))?;
     row.password.clear();
     Ok(row.encode_to_vec().into())
@@ -155,7 +163,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
         TOKENS => {
             let row = wire::ApiTokenRow::decode(row).map_err(row_error("API tokens"))?;
             let token = ApiToken {
-                hash: TokenHash::stored(&row.hash)
+                hash: TokenHash::from_stored_bytes(&row.hash)
                     .ok_or_else(|| row_error("API tokens")("invalid hash length"))?,
                 role: row.role.into(),
                 expires_ms: row.expires_ms,
@@ -164,7 +172,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             };
             DirectoryChange::Token(part()?, Some(token))
         }
-        SETTINGS if key == SECRETS => {
+        AUTH_SETTINGS if key == OTHER_SECRETS_KEY => {
             let row = wire::TokenSecretsRow::decode(row).map_err(row_error("token secrets"))?;
             let former = row.former.into_iter().map(|former| FormerSecret {
                 secret: former.secret.into(),
@@ -181,8 +189,8 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             let row = wire::AccessSettingRow::decode(row).map_err(row_error("access settings"))?;
             match key {
                 INITIALIZED_KEY => DirectoryChange::Begun,
-                SECRET => DirectoryChange::Secret(row.value.into()),
-                REVISION => {
+                CLUSTER_SECRET_KEY => DirectoryChange::Secret(row.value.into()),
+                ACCESS_REVISION_KEY => {
                     DirectoryChange::Revision(row.value.parse().map_err(row_error("access settings"))?)
                 }
                 AUTH_REQUIRED_KEY => DirectoryChange::LoginsRequired(true),

@@ -9,7 +9,7 @@ use proto::tables as wire;
 use super::{RowError, row_error};
 use crate::follow::reason_without_credentials;
 use crate::model::Md5;
-use crate::state::audit::{Head, Record};
+use crate::state::audit::{AuditRowRange, Record};
 
 pub(in crate::state) use crate::kinds::tables::{AUDIT, AUDIT_HEAD as HEAD};
 
@@ -18,10 +18,10 @@ pub(in crate::state) fn key(number: u64) -> [u8; 8] {
 }
 
 pub(in crate::state) fn read_key(key: &[u8]) -> Result<u64, RowError> {
-    super::number_at_end(key, 0, "audit")
+    super::read_trailing_number(key, 0, "audit")
 }
 
-pub(in crate::state) fn head(head: Head) -> Bytes {
+pub(in crate::state) fn encode_head(head: AuditRowRange) -> Bytes {
     wire::AuditHead {
         oldest: head.oldest,
         next: head.next,
@@ -30,18 +30,18 @@ pub(in crate::state) fn head(head: Head) -> Bytes {
     .into()
 }
 
-pub(in crate::state) fn read_head(row: Bytes) -> Result<Head, RowError> {
+pub(in crate::state) fn read_head(row: Bytes) -> Result<AuditRowRange, RowError> {
     let row = wire::AuditHead::decode(row).map_err(row_error("audit head"))?;
     if row.oldest > row.next {
         return Err(row_error("audit head")("the range is reversed"));
     }
-    Ok(Head {
+    Ok(AuditRowRange {
         oldest: row.oldest,
         next: row.next,
     })
 }
 
-pub(in crate::state) fn record(record: Record) -> wire::AuditRow {
+pub(in crate::state) fn encode_record(record: Record) -> wire::AuditRow {
     let md5 = |md5: Option<Md5>| md5.map_or_else(Bytes::new, |md5| Bytes::copy_from_slice(md5.as_bytes()));
     wire::AuditRow {
         at_ms: record.at_ms,

@@ -7,25 +7,25 @@ use storage::Table;
 
 use super::naming::endpoint_key;
 use super::{RowError, SINGLETON_KEY, row_error};
-use crate::follow::{Report, SyncKey, SyncPhase, SyncRecord, SyncTask};
+use crate::follow::{SyncKey, SyncPhase, SyncProgressJson, SyncRecord, SyncTask};
 use crate::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use crate::state::command::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{COPIES, SYNC_RECORDS, SYNC_TASK};
+pub(in crate::state) use crate::kinds::tables::{SYNC_RECORDS, SYNC_TASK, SYNCED_INSTANCES};
 
 /// All tables of this module.
-pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, COPIES];
+pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, SYNCED_INSTANCES];
 
 const TASK_TABLE_NAME: &str = "synced registry";
 const RECORDS_TABLE_NAME: &str = "sync records";
 
 /// Key prefix bytes of sync records.
-const CONFIG: u8 = b'c';
-const PERSISTENT: u8 = b'p';
-const COPY: u8 = b'm';
-const NAMESPACE: u8 = b'n';
+const CONFIG_KEY_PREFIX: u8 = b'c';
+const PERSISTENT_INSTANCE_KEY_PREFIX: u8 = b'p';
+const REMOTE_COPY_KEY_PREFIX: u8 = b'm';
+const NAMESPACE_KEY_PREFIX: u8 = b'n';
 
-pub(in crate::state) fn task(task: &SyncTask, report: &str) -> Bytes {
+pub(in crate::state) fn encode_task(task: &SyncTask, report: &str) -> Bytes {
     let row = wire::FollowTaskRow {
         task: Some(task_to_wire(task)),
         report: report.to_owned(),
@@ -33,7 +33,7 @@ pub(in crate::state) fn task(task: &SyncTask, report: &str) -> Bytes {
     row.encode_to_vec().into()
 }
 
-pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, Report), RowError> {
+pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, SyncProgressJson), RowError> {
     let row = wire::FollowTaskRow::decode(row).map_err(row_error(TASK_TABLE_NAME))?;
     let task = row
         .task
@@ -43,20 +43,20 @@ pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, Report), RowE
 }
 
 /// Strips the password, and any credentials in the address, from the task row.
-pub(in crate::state) fn without_password(row: Bytes) -> Result<Bytes, RowError> {
+pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     let (mut followed, report) = read_task(row)?;
     followed.password = Box::default();
     followed.url = followed.public_url().into();
-    Ok(task(&followed, &report))
+    Ok(encode_task(&followed, &report))
 }
 
 /// Returns the task row for a restored cluster. The sync is paused until an operator resumes it, because the original
 /// cluster may still be syncing.
-pub(in crate::state) fn paused_after_restore(row: &Bytes) -> Bytes {
+pub(in crate::state) fn pause_task_for_restore(row: &Bytes) -> Bytes {
     match read_task(row.clone()) {
         Ok((mut followed, report)) => {
             followed.phase = SyncPhase::Paused;
-            task(&followed, &report)
+            encode_task(&followed, &report)
         }
         // A backup is read completely before it is restored, so this row is known to be valid.
         Err(_) => row.clone(),
@@ -65,10 +65,12 @@ pub(in crate::state) fn paused_after_restore(row: &Bytes) -> Bytes {
 
 pub(in crate::state) fn sync_record_key(about: &SyncKey) -> Vec<u8> {
     let (kind, rest) = match about {
-        SyncKey::Config(key) => (CONFIG, key.as_bytes().to_vec()),
-        SyncKey::Persistent(service, endpoint) => (PERSISTENT, endpoint_key(service, endpoint)),
-        SyncKey::Copy(service, endpoint) => (COPY, endpoint_key(service, endpoint)),
-        SyncKey::Namespace(id) => (NAMESPACE, id.as_str().as_bytes().to_vec()),
+        SyncKey::Config(key) => (CONFIG_KEY_PREFIX, key.as_bytes().to_vec()),
+        SyncKey::Persistent(service, endpoint) => {
+            (PERSISTENT_INSTANCE_KEY_PREFIX, endpoint_key(service, endpoint))
+        }
+        SyncKey::Copy(service, endpoint) => (REMOTE_COPY_KEY_PREFIX, endpoint_key(service, endpoint)),
+        SyncKey::Namespace(id) => (NAMESPACE_KEY_PREFIX, id.as_str().as_bytes().to_vec()),
     };
     let mut key = Vec::with_capacity(rest.len() + 1);
     key.put_u8(kind);
@@ -81,23 +83,23 @@ pub(in crate::state) fn read_sync_record_key(key: &[u8]) -> Result<SyncKey, RowE
     let (kind, rest) = key.split_first().ok_or_else(malformed)?;
     let place = |rest| -> Result<(ServiceKey, Endpoint), RowError> { super::naming::read_instance_key(rest) };
     Ok(match *kind {
-        CONFIG => SyncKey::Config(ConfigKey::from_bytes(rest).ok_or_else(malformed)?),
-        PERSISTENT => {
+        CONFIG_KEY_PREFIX => SyncKey::Config(ConfigKey::from_bytes(rest).ok_or_else(malformed)?),
+        PERSISTENT_INSTANCE_KEY_PREFIX => {
             let (service, endpoint) = place(rest)?;
             SyncKey::Persistent(service, endpoint)
         }
-        COPY => {
+        REMOTE_COPY_KEY_PREFIX => {
             let (service, endpoint) = place(rest)?;
             SyncKey::Copy(service, endpoint)
         }
-        NAMESPACE => SyncKey::Namespace(NamespaceId::new(
+        NAMESPACE_KEY_PREFIX => SyncKey::Namespace(NamespaceId::new(
             str::from_utf8(rest).map_err(row_error(RECORDS_TABLE_NAME))?,
         )),
         _ => return Err(malformed()),
     })
 }
 
-pub(in crate::state) fn sync_record(note: &SyncRecord) -> Bytes {
+pub(in crate::state) fn encode_sync_record(note: &SyncRecord) -> Bytes {
     let row = wire::FollowNoteRow {
         memory: Some(sync_record_to_wire(note)),
     };

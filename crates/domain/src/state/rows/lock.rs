@@ -23,7 +23,7 @@ pub(in crate::state) fn read_key(key: &[u8]) -> Result<LockKey, RowError> {
     })
 }
 
-pub(in crate::state) fn lock(lock: &Lock) -> Bytes {
+pub(in crate::state) fn encode_lock(lock: &Lock) -> Bytes {
     let holder = lock.holder.as_ref().map(|holder| wire::LockHolder {
         owner: holder.owner.to_string(),
         connection: holder.connection.to_string(),

@@ -53,7 +53,7 @@ pub(in crate::state) fn read_service_key(key: &[u8]) -> Result<ServiceKey, RowEr
 }
 
 pub(in crate::state) fn read_cluster_key(key: &[u8]) -> Result<(ServiceKey, &str), RowError> {
-    let (service, cluster) = split(key, CLUSTERS_TABLE_NAME)?;
+    let (service, cluster) = split_service_key(key, CLUSTERS_TABLE_NAME)?;
     let cluster = std::str::from_utf8(cluster).map_err(row_error(CLUSTERS_TABLE_NAME))?;
     Ok((service, cluster))
 }
@@ -68,7 +68,7 @@ pub(in crate::state) fn read_override_key(key: &[u8]) -> Result<(ServiceKey, End
 
 fn read_endpoint_key(key: &[u8], table: &'static str) -> Result<(ServiceKey, Endpoint), RowError> {
     let malformed = || row_error(table)("the key is malformed");
-    let (service, endpoint) = split(key, table)?;
+    let (service, endpoint) = split_service_key(key, table)?;
     let zero = endpoint
         .iter()
         .position(|&byte| byte == 0)
@@ -86,7 +86,7 @@ fn read_endpoint_key(key: &[u8], table: &'static str) -> Result<(ServiceKey, End
 }
 
 /// Splits a key into the service and the rest. The first zero byte ends the namespace, the second one the service.
-fn split<'a>(key: &'a [u8], table: &'static str) -> Result<(ServiceKey, &'a [u8]), RowError> {
+fn split_service_key<'a>(key: &'a [u8], table: &'static str) -> Result<(ServiceKey, &'a [u8]), RowError> {
     let malformed = || row_error(table)("the key is malformed");
     let mut zeros = key.iter().enumerate().filter(|(_, byte)| **byte == 0);
     let (end, _) = zeros.nth(1).ok_or_else(malformed)?;
@@ -95,7 +95,7 @@ fn split<'a>(key: &'a [u8], table: &'static str) -> Result<(ServiceKey, &'a [u8]
     Ok((service, rest.get(1..).unwrap_or_default()))
 }
 
-pub(in crate::state) fn service(set: &ServiceMetadata, changed: Index) -> Bytes {
+pub(in crate::state) fn encode_service(set: &ServiceMetadata, changed: Index) -> Bytes {
     let row = wire::NamingServiceRow {
         settings: Some(service_to_wire(set)),
         changed_index: changed.0,
@@ -109,7 +109,7 @@ pub(in crate::state) fn read_service(row: Bytes) -> Result<(ServiceMetadata, Ind
     Ok((set, Index(row.changed_index)))
 }
 
-pub(in crate::state) fn cluster(set: &ClusterMetadata) -> Bytes {
+pub(in crate::state) fn encode_cluster(set: &ClusterMetadata) -> Bytes {
     let row = wire::NamingClusterRow {
         settings: Some(cluster_to_wire(set)),
     };
@@ -121,7 +121,7 @@ pub(in crate::state) fn read_cluster(row: Bytes) -> Result<ClusterMetadata, RowE
     cluster_from_wire(row.settings).map_err(row_error(CLUSTERS_TABLE_NAME))
 }
 
-pub(in crate::state) fn instance(persistent: &StoredInstance) -> Bytes {
+pub(in crate::state) fn encode_instance(persistent: &StoredInstance) -> Bytes {
     let row = wire::NamingInstanceRow {
         instance: Some(instance_to_wire(persistent)),
     };
@@ -133,7 +133,7 @@ pub(in crate::state) fn read_instance(row: Bytes) -> Result<StoredInstance, RowE
     instance_from_wire(row.instance).map_err(row_error(INSTANCES_TABLE_NAME))
 }
 
-pub(in crate::state) fn instance_override(set: &InstanceOverride, changed: Index) -> Bytes {
+pub(in crate::state) fn encode_instance_override(set: &InstanceOverride, changed: Index) -> Bytes {
     let row = wire::NamingOverrideRow {
         weight: set.weight,
         enabled: set.enabled,
@@ -149,7 +149,7 @@ pub(in crate::state) fn instance_override(set: &InstanceOverride, changed: Index
 pub(in crate::state) type NamingSwitch = (Box<str>, Box<str>);
 
 /// Encodes the value of a switch. The row key is the switch name.
-pub(in crate::state) fn switch(value: &str) -> Bytes {
+pub(in crate::state) fn encode_switch(value: &str) -> Bytes {
     let row = wire::NamingSwitchRow {
         value: value.to_owned(),
     };
@@ -164,13 +164,13 @@ pub(in crate::state) fn read_switch(key: &[u8], row: Bytes) -> Result<NamingSwit
 
 /// Returns the row of a webhook for a restored cluster. Webhooks are disabled until an administrator enables them,
 /// because the original cluster may still use them.
-pub(in crate::state) fn disabled_after_restore(key: &[u8], row: &Bytes) -> Bytes {
+pub(in crate::state) fn disable_webhook_for_restore(key: &[u8], row: &Bytes) -> Bytes {
     let stored = read_switch(key, row.clone()).ok();
     let hook = stored.and_then(|(_, value)| serde_json::from_str::<serde_json::Value>(&value).ok());
     match hook {
         Some(mut hook) if hook.get("isOn").is_some() => {
             hook["isOn"] = false.into();
-            switch(&hook.to_string())
+            encode_switch(&hook.to_string())
         }
         _ => row.clone(),
     }
@@ -239,7 +239,7 @@ mod tests {
             hidden: [Box::from("a")].into(),
             ..InstanceOverride::default()
         };
-        let row = instance_override(&set, Index(7));
+        let row = encode_instance_override(&set, Index(7));
         assert_eq!(read_instance_override(row.clone()), Ok((set, Index(7))));
         for end in 0..row.len() {
             drop(read_instance_override(row.slice(..end)));

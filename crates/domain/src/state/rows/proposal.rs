@@ -6,15 +6,18 @@ use proto::command as wire;
 use storage::Table;
 
 use super::{RowError, row_error};
-use crate::ai::resource::Put;
+use crate::ai::resource::AiResourceWrite;
 use crate::config::batch::Step;
 use crate::proposal::{Proposal, Rule};
 use crate::state::command::{batch_from_wire, batch_to_wire, put_from_wire, put_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{CREDENTIAL_INDEXES, PROPOSAL_CONTENTS, PROPOSALS, RULES};
+pub(in crate::state) use crate::kinds::tables::{
+    APPROVAL_RULES, CREDENTIAL_INDEXES, PROPOSAL_CONTENTS, PROPOSALS,
+};
 
 /// All tables of this module.
-pub(in crate::state) const TABLES: [Table; 4] = [PROPOSALS, PROPOSAL_CONTENTS, RULES, CREDENTIAL_INDEXES];
+pub(in crate::state) const TABLES: [Table; 4] =
+    [PROPOSALS, PROPOSAL_CONTENTS, APPROVAL_RULES, CREDENTIAL_INDEXES];
 
 const PROPOSALS_TABLE_NAME: &str = "proposals";
 
@@ -22,7 +25,7 @@ pub(in crate::state) fn key(id: u64) -> Vec<u8> {
     id.to_be_bytes().to_vec()
 }
 
-pub(in crate::state) fn proposal(proposal: &Proposal) -> Bytes {
+pub(in crate::state) fn encode_proposal(proposal: &Proposal) -> Bytes {
     // Cannot fail for strings and numbers.
     serde_json::to_vec(proposal).unwrap_or_default().into()
 }
@@ -31,7 +34,7 @@ pub(in crate::state) fn read_proposal(row: Bytes) -> Result<Proposal, RowError> 
     serde_json::from_slice(&row).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
-pub(in crate::state) fn contents(steps: &[Step], resource: Option<&Put>) -> Bytes {
+pub(in crate::state) fn encode_contents(steps: &[Step], resource: Option<&AiResourceWrite>) -> Bytes {
     let Some(put) = resource else {
         return batch_to_wire(steps).encode_to_vec().into();
     };
@@ -44,7 +47,7 @@ pub(in crate::state) fn contents(steps: &[Step], resource: Option<&Put>) -> Byte
 }
 
 /// Decodes the contents of a proposal that changes a prompt or a skill.
-pub(in crate::state) fn read_resource(row: Bytes) -> Result<Put, RowError> {
+pub(in crate::state) fn read_resource(row: Bytes) -> Result<AiResourceWrite, RowError> {
     let row = wire::ProposalEdit::decode(row).map_err(row_error(PROPOSALS_TABLE_NAME))?;
     put_from_wire(row.resource.unwrap_or_default()).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
@@ -54,7 +57,7 @@ pub(in crate::state) fn read_contents(row: Bytes) -> Result<Vec<Step>, RowError>
     batch_from_wire(batch).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
-pub(in crate::state) fn rules(rules: &[Rule]) -> Bytes {
+pub(in crate::state) fn encode_rules(rules: &[Rule]) -> Bytes {
     serde_json::to_vec(rules).unwrap_or_default().into()
 }
 
@@ -62,21 +65,21 @@ pub(in crate::state) fn read_rules(row: &Bytes) -> Result<Vec<Rule>, RowError> {
     serde_json::from_slice(row).map_err(row_error("approval rules"))
 }
 
-pub(in crate::state) fn index(index: u64) -> Bytes {
+pub(in crate::state) fn encode_credential_index(index: u64) -> Bytes {
     Bytes::copy_from_slice(&index.to_be_bytes())
 }
 
-pub(in crate::state) fn read_index(row: Bytes) -> u64 {
+pub(in crate::state) fn read_credential_index(row: Bytes) -> u64 {
     <[u8; 8]>::try_from(&*row).map_or(u64::MAX, u64::from_be_bytes)
 }
 
 /// Returns the row for a restored cluster, in which no proposal is published automatically.
-pub(in crate::state) fn unscheduled_after_restore(row: &Bytes) -> Bytes {
+pub(in crate::state) fn cancel_schedule_for_restore(row: &Bytes) -> Bytes {
     match read_proposal(row.clone()) {
         Ok(mut stored) if stored.schedule.is_some() => {
             stored.schedule = None;
             "the cluster was restored from a backup: set the time again".clone_into(&mut stored.error);
-            proposal(&stored)
+            encode_proposal(&stored)
         }
         _ => row.clone(),
     }

@@ -9,7 +9,7 @@ use crate::ai::resource::{Key, Kind, Resource};
 use crate::model::NamespaceId;
 use crate::state::command::{resource_from_wire, resource_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{CONTENTS, RESOURCES};
+pub(in crate::state) use crate::kinds::tables::{AI_RESOURCE_CONTENTS, AI_RESOURCES};
 
 pub(in crate::state) fn key(key: &Key) -> Vec<u8> {
     [key.kind.as_str(), key.namespace.as_str(), &key.name]
@@ -33,7 +33,7 @@ pub(in crate::state) fn content_key(of: &Key, version: &str) -> Vec<u8> {
     [&key(of), &b"\0"[..], version.as_bytes()].concat()
 }
 
-pub(in crate::state) fn resource(resource: &Resource) -> Bytes {
+pub(in crate::state) fn encode_resource(resource: &Resource) -> Bytes {
     resource_to_wire(resource).encode_to_vec().into()
 }
 

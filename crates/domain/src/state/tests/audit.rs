@@ -4,22 +4,22 @@ use std::ops::ControlFlow;
 
 use raft::EntryKind;
 
-use super::run;
-use super::support::{Log, Node, authorship, key, put};
-use crate::access::{Edit, PasswordHash};
+use super::run_command;
+use super::support::{Log, Node, authorship, key, publish_command};
+use crate::access::{DirectoryEdit, PasswordHash};
 use crate::config::Removal;
 use crate::follow::{SyncEdit as FollowEdit, SyncPhase, SyncTask};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::namespace::NamespaceData;
 use crate::naming::{Metadata, MetadataPatch, OverridePatch};
-use crate::state::audit::describe;
+use crate::state::audit::describe_command;
 use crate::state::command::NamingCommand;
 use crate::state::{Author, Command, Outcome};
 
 /// Time, user, action and target of every row, newest first.
-fn rows(node: &Node) -> Vec<(i64, String, String, String)> {
+fn audit_rows(node: &Node) -> Vec<(i64, String, String, String)> {
     let mut rows = Vec::new();
-    let read = node.reader().audit(None, |_, record| {
+    let read = node.reader().for_each_audit_row(None, |_, record| {
         rows.push((record.at_ms, record.user, record.action, record.target));
         ControlFlow::Continue(())
     });
@@ -27,7 +27,7 @@ fn rows(node: &Node) -> Vec<(i64, String, String, String)> {
     rows
 }
 
-fn run_by(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command: &Command) -> Outcome {
+fn run_as_user(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command: &Command) -> Outcome {
     log.session.counter += 1;
     let author = Author {
         now_ms,
@@ -43,37 +43,37 @@ fn run_by(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command: &Com
 #[test]
 fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     let (mut node, mut log) = Node::with_session();
-    let _early = run(&mut node, &mut log, put("a", "1", 1));
-    assert_eq!(rows(&node), [], "older versions write no such rows");
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(2));
+    let _early = run_command(&mut node, &mut log, publish_command("a", "1", 1));
+    assert_eq!(audit_rows(&node), [], "older versions write no such rows");
+    let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(2));
 
-    let _put = run(&mut node, &mut log, put("a", "2", 2));
+    let _put = run_command(&mut node, &mut log, publish_command("a", "2", 2));
     let removal = Removal {
         key: key("a"),
         variant: None,
         authorship: authorship(3),
     };
-    let _removed = run(&mut node, &mut log, Command::ConfigRemove(removal));
+    let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
     let create = Command::NamespaceCreate(NamespaceData {
         id: NamespaceId::new("dev"),
         name: "dev".to_owned(),
         description: String::new(),
         now_ms: 4,
     });
-    let done = run_by(&mut node, &mut log, "ann", 4, &create);
+    let done = run_as_user(&mut node, &mut log, "ann", 4, &create);
     assert_eq!(done, Outcome::NamespaceDone);
-    let again = run_by(&mut node, &mut log, "ann", 5, &create);
+    let again = run_as_user(&mut node, &mut log, "ann", 5, &create);
     assert!(matches!(again, Outcome::NamespaceRefused(_)), "{again:?}");
-    let begin = Edit::Begin {
+    let begin = DirectoryEdit::Begin {
         user: "nacos".into(),
-        password: PasswordHash::stored("$2a$10$secret"),
+        password: PasswordHash::from_stored_hash("$2a$10$secret"),
     };
-    let begun = run_by(&mut node, &mut log, "", 6, &Command::Access(Box::new(begin)));
-    assert_eq!(begun, Outcome::AccessDone);
+    let started = run_as_user(&mut node, &mut log, "", 6, &Command::Access(Box::new(begin)));
+    assert_eq!(started, Outcome::AccessDone);
 
     let mut node = node.restart(&log);
-    let told = rows(&node);
-    let told: Vec<_> = told
+    let reported = audit_rows(&node);
+    let reported: Vec<_> = reported
         .iter()
         .map(|(at_ms, user, action, target)| (*at_ms, user.as_str(), action.as_str(), target.as_str()))
         .collect();
@@ -83,19 +83,19 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
         (3, "u", "config.remove", "public:g:config/a"),
         (2, "u", "config.publish", "public:g:config/a"),
     ];
-    assert_eq!(told, expected);
+    assert_eq!(reported, expected);
 
     let mut trim = |rows_max| {
         let trim = Command::TrimAudit {
             before_ms: 4,
             rows_max,
         };
-        run(&mut node, &mut log, trim)
+        run_command(&mut node, &mut log, trim)
     };
     assert_eq!(trim(1), Outcome::HistoryTrimmed { rows: 1, more: true });
     assert_eq!(trim(9), Outcome::HistoryTrimmed { rows: 1, more: false });
     assert_eq!(trim(9), Outcome::HistoryTrimmed { rows: 0, more: false });
-    assert_eq!(rows(&node).len(), 2);
+    assert_eq!(audit_rows(&node).len(), 2);
     assert_eq!(node.reader().oldest_audit_ms().expect("reads"), Some(4));
 }
 
@@ -110,7 +110,7 @@ fn instance_audit_row_describes_change() {
             ],
             patch,
         });
-        let (action, target) = describe(&command, level).expect("a row");
+        let (action, target) = describe_command(&command, level).expect("a row");
         assert_eq!(action.name(), "instance.update");
         target.replace("public:g:naming/s 10.0.0.1:80:DEFAULT and 1 more", "")
     };
@@ -137,7 +137,7 @@ fn instance_audit_row_describes_change() {
 #[test]
 fn rows_name_webhooks_and_synced_registry() {
     let (mut node, mut log) = Node::with_session();
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(3));
+    let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let set = |value: &str| {
         Command::Naming(NamingCommand::SwitchPut {
             name: "webhook:3".into(),
@@ -157,9 +157,9 @@ fn rows_name_webhooks_and_synced_registry() {
         follow(FollowEdit::Turn(SyncPhase::Paused)),
     ];
     for (at_ms, command) in (1..).zip(&commands) {
-        let _done = run_by(&mut node, &mut log, "ann", at_ms, command);
+        let _done = run_as_user(&mut node, &mut log, "ann", at_ms, command);
     }
-    let told: Vec<_> = rows(&node)
+    let reported: Vec<_> = audit_rows(&node)
         .into_iter()
         .map(|(_, _, action, target)| format!("{action} {target}"))
         .collect();
@@ -169,5 +169,5 @@ fn rows_name_webhooks_and_synced_registry() {
         "webhook.remove Chat",
         "webhook.set Chat",
     ];
-    assert_eq!(told, expected);
+    assert_eq!(reported, expected);
 }

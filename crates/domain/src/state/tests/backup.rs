@@ -2,9 +2,9 @@
 
 use std::ops::ControlFlow;
 
-use super::support::{Node, key, put};
-use super::{page, run};
-use crate::access::{ApiToken, Edit, PasswordHash, TokenHash};
+use super::support::{Node, key, publish_command};
+use super::{page, run_command};
+use crate::access::{ApiToken, DirectoryEdit, PasswordHash, TokenHash};
 use crate::follow::{SyncEdit as FollowEdit, SyncTask};
 use crate::state::Command;
 use crate::state::backup::{BackupScope, has_secret};
@@ -12,9 +12,9 @@ use crate::state::backup::{BackupScope, has_secret};
 #[test]
 fn backups_include_token_secret_since_level_3() {
     let (mut node, mut log) = Node::with_session();
-    let folder = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a folder");
     let secrets = |node: &Node| {
-        let path = folder.path().join("backup");
+        let path = dir.path().join("backup");
         let scope = BackupScope {
             users: true,
             secrets: true,
@@ -27,9 +27,9 @@ fn backups_include_token_secret_since_level_3() {
         rows.filter(|(_, key, _)| &key[..] == b"secret").count()
     };
     for (level, expected) in [(2, 0), (3, 1)] {
-        let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(level));
-        let keep = Edit::KeepSecret("a secret".into());
-        let _kept = run(&mut node, &mut log, Command::Access(Box::new(keep)));
+        let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(level));
+        let keep = DirectoryEdit::KeepSecret("a secret".into());
+        let _kept = run_command(&mut node, &mut log, Command::Access(Box::new(keep)));
         assert_eq!(secrets(&node), expected, "level {level}");
     }
 }
@@ -39,7 +39,7 @@ fn backups_include_token_secret_since_level_3() {
 fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
     const URL: &str = "http://ann:in-the-url@main:8848";
     let (mut node, mut log) = Node::with_session();
-    let mut copied = put("a", "1", 1);
+    let mut copied = publish_command("a", "1", 1);
     if let Command::ConfigPut(publish) = &mut copied {
         publish.authorship.message = format!("copied from {URL}");
     }
@@ -47,11 +47,11 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
         url: URL.into(),
         ..SyncTask::default()
     };
-    let administrator = Edit::Begin {
+    let administrator = DirectoryEdit::Begin {
         user: "nacos".into(),
-        password: PasswordHash::stored("$2a$10$hash"),
+        password: PasswordHash::from_stored_hash("$2a$10$hash"),
     };
-    let api_token = Edit::CreateToken {
+    let api_token = DirectoryEdit::CreateToken {
         name: "ci".into(),
         token: ApiToken {
             hash: TokenHash(*b"hash of an API token, 32 bytes.."),
@@ -69,18 +69,18 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
         Command::Access(Box::new(api_token)),
         copied,
     ] {
-        let _applied = run(&mut node, &mut log, command);
+        let _applied = run_command(&mut node, &mut log, command);
     }
     let history = node.reader().history(&key("a"), page(1, 9)).expect("reads");
     assert_eq!(&*history.items[0].message, "copied from http://main:8848");
-    let newest = node.reader().audit(None, |_, record| {
+    let newest = node.reader().for_each_audit_row(None, |_, record| {
         assert_eq!(record.reason, "copied from http://main:8848");
         ControlFlow::Break(())
     });
     newest.expect("reads");
 
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("backup");
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = dir.path().join("backup");
     for (users, secrets, is_whole) in [(true, true, true), (true, false, false), (false, true, false)] {
         let out = std::fs::File::create(&path).expect("a file");
         let made = node

@@ -3,28 +3,28 @@
 use std::collections::BTreeMap;
 
 use super::support::{Log, Node, Random, authorship, key};
-use super::{page, run};
-use crate::config::batch::{BatchStepError, Expected, Step, StepChange};
-use crate::config::{Expectation, GrayError, Publish, Removal, VersionSelector};
+use super::{page, run_command};
+use crate::config::batch::{BatchStepError, Step, StepChange, StepPrecondition};
+use crate::config::{GrayError, Publish, PublishPrecondition, Removal, VersionSelector};
 use crate::model::{ConfigKey, Md5};
 use crate::state::{BATCH_STEPS_MAX, Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
 
 /// Returns a node at the feature level that supports batches.
 fn node() -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
-    let raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
+    let raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
     assert_eq!(raised, Outcome::FeatureLevel(FEATURE_LEVEL_MAX));
     (node, log)
 }
 
-fn publish(data_id: &str, content: &str, expected: Expected) -> Step {
+fn publish(data_id: &str, content: &str, expected: StepPrecondition) -> Step {
     Step::publish(
         Publish::new(key(data_id), content.to_owned(), authorship(1)),
         expected,
     )
 }
 
-fn remove(data_id: &str, expected: Expected) -> Step {
+fn remove(data_id: &str, expected: StepPrecondition) -> Step {
     let removal = Removal {
         key: key(data_id),
         variant: None,
@@ -33,7 +33,7 @@ fn remove(data_id: &str, expected: Expected) -> Step {
     Step::remove(removal, expected)
 }
 
-fn content_of(node: &Node, key: &ConfigKey) -> Option<String> {
+fn config_content(node: &Node, key: &ConfigKey) -> Option<String> {
     let entry = node.reader().get(key)?;
     Some(String::from_utf8(entry.content.to_vec()).expect("a text"))
 }
@@ -42,30 +42,30 @@ fn content_of(node: &Node, key: &ConfigKey) -> Option<String> {
 fn batch_is_applied_in_one_entry() {
     let (mut node, mut log) = node();
     let first = vec![
-        publish("a", "one", Expected::Nothing),
-        publish("b", "two", Expected::Anything),
+        publish("a", "one", StepPrecondition::Nothing),
+        publish("b", "two", StepPrecondition::Anything),
     ];
     assert_eq!(
-        run(&mut node, &mut log, Command::ConfigBatch(first)),
+        run_command(&mut node, &mut log, Command::ConfigBatch(first)),
         Outcome::ConfigsChanged(2)
     );
     let second = log.command(Command::ConfigBatch(vec![
-        publish("a", "more", Expected::Content(Md5::of(b"one"))),
-        remove("b", Expected::Content(Md5::of(b"two"))),
-        remove("nosuch", Expected::Anything),
-        publish("c", "three", Expected::Nothing),
+        publish("a", "more", StepPrecondition::Content(Md5::of(b"one"))),
+        remove("b", StepPrecondition::Content(Md5::of(b"two"))),
+        remove("nosuch", StepPrecondition::Anything),
+        publish("c", "three", StepPrecondition::Nothing),
     ]));
     let index = second.index();
     let done = node.state_mut().apply(&[second]).expect("applies");
     assert_eq!(done.applied[0].outcome, Outcome::ConfigsChanged(3));
-    let told = done.events.iter().map(|event| match event {
+    let reported = done.events.iter().map(|event| match event {
         Event::ConfigChanged { key, index: at, .. } => (key.data_id().to_owned(), *at == index),
         other => panic!("{other:?}"),
     });
-    let told: Vec<_> = told.collect();
+    let reported: Vec<_> = reported.collect();
     let expected = ["a", "b", "c"].map(|data_id| (data_id.to_owned(), true));
-    assert_eq!(told, expected);
-    let contents = ["a", "b", "c"].map(|data_id| content_of(&node, &key(data_id)));
+    assert_eq!(reported, expected);
+    let contents = ["a", "b", "c"].map(|data_id| config_content(&node, &key(data_id)));
     assert_eq!(contents, [Some("more".into()), None, Some("three".into())]);
     // Each change has a history row and an audit row, and the IDs differ.
     let rows = ["a", "b", "c"].map(|data_id| {
@@ -83,36 +83,40 @@ fn batch_is_applied_in_one_entry() {
 #[test]
 fn rejected_step_aborts_entire_batch() {
     let (mut node, mut log) = node();
-    run_batch_ok(&mut node, &mut log, vec![publish("a", "one", Expected::Anything)]);
+    run_batch_ok(
+        &mut node,
+        &mut log,
+        vec![publish("a", "one", StepPrecondition::Anything)],
+    );
     let eleven = (0..11).map(|number| {
         let gray = Publish {
             variant: VersionSelector::tag(&format!("t{number}")),
             ..Publish::new(key("gray"), "gray", authorship(1))
         };
-        Step::publish(gray, Expected::Nothing)
+        Step::publish(gray, StepPrecondition::Nothing)
     });
     let unexpected = BatchStepError::Unexpected;
     let refused = [
         (
             vec![
-                publish("b", "x", Expected::Anything),
-                publish("a", "x", Expected::Nothing),
+                publish("b", "x", StepPrecondition::Anything),
+                publish("a", "x", StepPrecondition::Nothing),
             ],
             1,
             unexpected,
         ),
         (
             vec![
-                publish("b", "x", Expected::Anything),
-                remove("a", Expected::Content(Md5([7; 16]))),
+                publish("b", "x", StepPrecondition::Anything),
+                remove("a", StepPrecondition::Content(Md5([7; 16]))),
             ],
             1,
             unexpected,
         ),
         (
             vec![
-                remove("a", Expected::Anything),
-                publish("b", "x", Expected::Content(Md5([7; 16]))),
+                remove("a", StepPrecondition::Anything),
+                publish("b", "x", StepPrecondition::Content(Md5([7; 16]))),
             ],
             1,
             unexpected,
@@ -121,49 +125,49 @@ fn rejected_step_aborts_entire_batch() {
     ];
     for (steps, position, reason) in refused {
         let before = (node.state().digest, node.state().audit.head().next);
-        let outcome = run(&mut node, &mut log, Command::ConfigBatch(steps));
+        let outcome = run_command(&mut node, &mut log, Command::ConfigBatch(steps));
         assert_eq!(outcome, Outcome::BatchRefused { position, reason });
         assert_eq!((node.state().digest, node.state().audit.head().next), before);
     }
-    assert_eq!(content_of(&node, &key("a")).as_deref(), Some("one"));
-    assert_eq!(content_of(&node, &key("b")), None);
+    assert_eq!(config_content(&node, &key("a")).as_deref(), Some("one"));
+    assert_eq!(config_content(&node, &key("b")), None);
 }
 
 fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<Step>) {
-    let outcome = run(node, log, Command::ConfigBatch(steps));
+    let outcome = run_command(node, log, Command::ConfigBatch(steps));
     assert!(matches!(outcome, Outcome::ConfigsChanged(_)), "{outcome:?}");
 }
 
 #[test]
 fn batch_requires_feature_level_and_has_size_limit() {
     let (mut old, mut old_log) = Node::with_session();
-    let one = || vec![publish("a", "one", Expected::Anything)];
+    let one = || vec![publish("a", "one", StepPrecondition::Anything)];
     assert_eq!(
-        run(&mut old, &mut old_log, Command::ConfigBatch(one())),
+        run_command(&mut old, &mut old_log, Command::ConfigBatch(one())),
         Outcome::Refused(InvalidCommand::FeatureLevel)
     );
     let (mut node, mut log) = node();
-    let many = |count| vec![remove("a", Expected::Anything); count];
+    let many = |count| vec![remove("a", StepPrecondition::Anything); count];
     assert_eq!(
         BATCH_STEPS_MAX, 1_000,
         "older versions apply the same log with this limit"
     );
     assert_eq!(
-        run(&mut node, &mut log, Command::ConfigBatch(many(1_000))),
+        run_command(&mut node, &mut log, Command::ConfigBatch(many(1_000))),
         Outcome::ConfigsChanged(0)
     );
     let malformed = Outcome::Refused(InvalidCommand::Malformed);
     assert_eq!(
-        run(&mut node, &mut log, Command::ConfigBatch(many(1_001))),
+        run_command(&mut node, &mut log, Command::ConfigBatch(many(1_001))),
         malformed
     );
     let conditional = Publish {
-        expectation: Expectation::Md5(Md5([7; 16])),
+        expectation: PublishPrecondition::Md5(Md5([7; 16])),
         ..Publish::new(key("a"), "one", authorship(1))
     };
-    let conditional = vec![Step::publish(conditional, Expected::Anything)];
+    let conditional = vec![Step::publish(conditional, StepPrecondition::Anything)];
     assert_eq!(
-        run(&mut node, &mut log, Command::ConfigBatch(conditional)),
+        run_command(&mut node, &mut log, Command::ConfigBatch(conditional)),
         malformed
     );
 }
@@ -182,9 +186,9 @@ fn apply_to_model(model: &Model, steps: &[Step]) -> Option<Model> {
         let name = (step.key().clone(), variant);
         let found = model.get(&name).map(|content| Md5::of(content.as_bytes()));
         let is_expected = match step.expected {
-            Expected::Anything => true,
-            Expected::Nothing => found.is_none(),
-            Expected::Content(md5) => found == Some(md5),
+            StepPrecondition::Anything => true,
+            StepPrecondition::Nothing => found.is_none(),
+            StepPrecondition::Content(md5) => found == Some(md5),
         };
         if !is_expected {
             return None;
@@ -201,15 +205,15 @@ fn apply_to_model(model: &Model, steps: &[Step]) -> Option<Model> {
 }
 
 fn random_step(random: &mut Random) -> Step {
-    let data_id = random.word(&["a", "b", "c", "d"]);
+    let data_id = random.pick_word(&["a", "b", "c", "d"]);
     let contents = ["one", "two"];
-    let expected = match random.below(8) {
-        0 => Expected::Nothing,
-        1 => Expected::Content(Md5::of(random.word(&contents).as_bytes())),
-        _ => Expected::Anything,
+    let expected = match random.random_index(8) {
+        0 => StepPrecondition::Nothing,
+        1 => StepPrecondition::Content(Md5::of(random.pick_word(&contents).as_bytes())),
+        _ => StepPrecondition::Anything,
     };
-    let gray = random.once_in(4);
-    if random.once_in(3) {
+    let gray = random.one_in_n_chance(4);
+    if random.one_in_n_chance(3) {
         let removal = Removal {
             key: key(data_id),
             variant: gray.then(|| "tag_t".to_owned()),
@@ -224,7 +228,7 @@ fn random_step(random: &mut Random) -> Step {
     };
     let publish = Publish {
         variant,
-        ..Publish::new(key(data_id), random.word(&contents), authorship(1))
+        ..Publish::new(key(data_id), random.pick_word(&contents), authorship(1))
     };
     Step::publish(publish, expected)
 }
@@ -238,7 +242,9 @@ fn random_batches_are_atomic() {
         let ((mut node, mut log), (mut other, _)) = (node(), node());
         let (mut model, mut entries, mut refused) = (Model::new(), Vec::new(), 0);
         for _ in 0..60 {
-            let steps: Vec<_> = (0..random.below(6)).map(|_| random_step(&mut random)).collect();
+            let steps: Vec<_> = (0..random.random_index(6))
+                .map(|_| random_step(&mut random))
+                .collect();
             let entry = log.command(Command::ConfigBatch(steps.clone()));
             let done = node
                 .state_mut()
@@ -264,10 +270,10 @@ fn random_batches_are_atomic() {
             }
             for data_id in ["a", "b", "c", "d"].map(key) {
                 let formal = model.get(&(data_id.clone(), String::new()));
-                assert_eq!(content_of(&node, &data_id).as_ref(), formal, "seed {seed}");
+                assert_eq!(config_content(&node, &data_id).as_ref(), formal, "seed {seed}");
                 let gray = node
                     .reader()
-                    .gray(&data_id, "tag_t")
+                    .gray_version(&data_id, "tag_t")
                     .map(|gray| gray.content.to_vec());
                 let expected = model.get(&(data_id, "tag_t".to_owned()));
                 assert_eq!(

@@ -5,7 +5,7 @@ use std::fs;
 use super::*;
 
 /// Enough configs for their heads to fill several blocks.
-const CONFIGS: usize = 2_000;
+const CONFIG_COUNT: usize = 2_000;
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -19,12 +19,12 @@ fn apply(node: &mut Node, log: &mut Log, commands: impl Iterator<Item = Command>
 }
 
 fn publish_all(node: &mut Node, log: &mut Log, day: i64) {
-    let publish = |number| put(&name(number), &format!("day {day}"), day * DAY_MS);
-    apply(node, log, (0..CONFIGS).map(publish));
+    let publish = |number| publish_command(&name(number), &format!("day {day}"), day * DAY_MS);
+    apply(node, log, (0..CONFIG_COUNT).map(publish));
 }
 
 /// A node with stored histories of two days. Every third config is removed.
-fn sample(voters: &[u64]) -> (Node, Log) {
+fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
     let members = log.entry(EntryKind::Configuration, support::members(voters).encode());
     node.state_mut().apply(&[members]).map(drop).expect("applies");
@@ -37,7 +37,7 @@ fn sample(voters: &[u64]) -> (Node, Log) {
             authorship: authorship(2 * DAY_MS),
         })
     };
-    apply(&mut node, &mut log, (0..CONFIGS).step_by(3).map(remove));
+    apply(&mut node, &mut log, (0..CONFIG_COUNT).step_by(3).map(remove));
     node.state().sync().expect("syncs");
     (node, log)
 }
@@ -68,12 +68,15 @@ fn damage_heads(node: &Node) {
 #[test]
 fn sole_voter_rebuilds_corrupted_heads() {
     let [intact, damaged] = [false, true].map(|is_damaged| {
-        let (mut node, mut log) = sample(&[1]);
+        let (mut node, mut log) = node_with_histories(&[1]);
         if is_damaged {
             damage_heads(&node);
         }
         node.state_mut().reload().expect("loads");
-        assert_eq!(node.reader().config_count(), CONFIGS - CONFIGS.div_ceil(3));
+        assert_eq!(
+            node.reader().config_count(),
+            CONFIG_COUNT - CONFIG_COUNT.div_ceil(3)
+        );
         // Publish on an earlier day, so that the day of each head matters.
         publish_all(&mut node, &mut log, 0);
         let scan = |table| node.state().tables().scan(table, &[]);
@@ -85,7 +88,7 @@ fn sole_voter_rebuilds_corrupted_heads() {
 
 #[test]
 fn cluster_member_fails_to_load_corrupted_heads() {
-    let (mut node, _log) = sample(&[1, 2, 3]);
+    let (mut node, _log) = node_with_histories(&[1, 2, 3]);
     damage_heads(&node);
     assert!(matches!(node.state_mut().reload(), Err(OpenError::Storage(_))));
 }

@@ -9,10 +9,10 @@ use super::support::{Node, Random};
 use super::workload;
 use crate::access::VisibilityFilter;
 use crate::model::ConfigKey;
-use crate::state::{Applied, Event, heads, rows};
+use crate::state::{AppliedCommand, Event, heads, rows};
 
 const SEEDS: u64 = 12;
-const ENTRIES: usize = 400;
+const ENTRY_COUNT: usize = 400;
 
 /// Applies all entries in ranges of random length; with `restart_once_in`, the node is restarted after some of them.
 fn apply_in_random_ranges(
@@ -20,20 +20,20 @@ fn apply_in_random_ranges(
     cut_seed: u64,
     longest: u64,
     restart_once_in: Option<u64>,
-) -> (Node, Vec<Applied>, Vec<Event>) {
-    let (mut node, mut log) = Node::founder();
-    let entries = workload::entries(&mut log, seed, ENTRIES);
+) -> (Node, Vec<AppliedCommand>, Vec<Event>) {
+    let (mut node, mut log) = Node::new_bootstrapped();
+    let entries = workload::random_entries(&mut log, seed, ENTRY_COUNT);
     let mut random = Random(cut_seed);
     let (mut applied, mut events) = (Vec::new(), Vec::new());
     let mut rest = &entries[..];
     while !rest.is_empty() {
-        let length = (1 + random.below(longest) as usize).min(rest.len());
+        let length = (1 + random.random_index(longest) as usize).min(rest.len());
         let (range, after) = rest.split_at(length);
         let done = node.state_mut().apply(range).expect("applies");
         applied.extend(done.applied);
         events.extend(done.events);
         rest = after;
-        if restart_once_in.is_some_and(|n| random.once_in(n)) {
+        if restart_once_in.is_some_and(|n| random.one_in_n_chance(n)) {
             node = node.restart(&log);
         }
     }
@@ -44,7 +44,7 @@ fn apply_in_random_ranges(
 fn tables_and_outcomes_are_independent_of_batching() {
     for seed in 0..SEEDS {
         let (one, applied, events) = apply_in_random_ranges(seed, seed, 1, None);
-        for longest in [7, ENTRIES as u64] {
+        for longest in [7, ENTRY_COUNT as u64] {
             let (other, other_applied, other_events) = apply_in_random_ranges(seed, seed + 1, longest, None);
             assert_eq!(
                 applied, other_applied,

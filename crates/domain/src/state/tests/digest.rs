@@ -12,9 +12,9 @@ use crate::config::EntryWithAuthor;
 use crate::model::Attributes;
 use crate::state::{DIGEST_DEFINITION, Digest, FEATURE_LEVEL_MAX, rows};
 
-const ENTRIES: usize = 400;
+const ENTRY_COUNT: usize = 400;
 
-fn from_scratch(node: &Node) -> Digest {
+fn recompute_digest(node: &Node) -> Digest {
     let loaded = LoadedState::read(node.state().tables(), FEATURE_LEVEL_MAX).expect("reads");
     loaded.digest
 }
@@ -23,7 +23,7 @@ fn from_scratch(node: &Node) -> Digest {
 fn digested_rows(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
     let uncounted = [
         rows::SESSIONS,
-        rows::OUTCOMES,
+        rows::OPERATION_OUTCOMES,
         rows::HISTORY_HEADS,
         rows::HISTORY,
         rows::HISTORY_DAYS,
@@ -46,7 +46,7 @@ fn digested_rows(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
                 user: String::new(),
                 ip: String::new(),
             };
-            *row = prost::Message::encode_to_vec(&rows::config(&detail)).into();
+            *row = prost::Message::encode_to_vec(&rows::encode_config(&detail)).into();
         }
     }
     counted
@@ -56,30 +56,30 @@ fn digested_rows(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
 fn incremental_digest_matches_full_recomputation() {
     for seed in 0..10 {
         let mut trails = Vec::new();
-        for longest in [1, 9, ENTRIES as u64] {
-            let (mut node, mut log) = Node::founder();
-            let entries = workload::entries(&mut log, seed, ENTRIES);
+        for longest in [1, 9, ENTRY_COUNT as u64] {
+            let (mut node, mut log) = Node::new_bootstrapped();
+            let entries = workload::random_entries(&mut log, seed, ENTRY_COUNT);
             let mut random = Random(seed + longest);
             let mut rest = &entries[..];
             while !rest.is_empty() {
-                let length = (1 + random.below(longest) as usize).min(rest.len());
+                let length = (1 + random.random_index(longest) as usize).min(rest.len());
                 let (range, after) = rest.split_at(length);
                 node.state_mut().apply(range).map(drop).expect("applies");
                 rest = after;
-                if random.once_in(16) {
-                    assert_eq!(node.state().digest, from_scratch(&node), "seed {seed}");
+                if random.one_in_n_chance(16) {
+                    assert_eq!(node.state().digest, recompute_digest(&node), "seed {seed}");
                 }
-                if longest == 9 && random.once_in(20) {
+                if longest == 9 && random.one_in_n_chance(20) {
                     node = node.restart(&log);
                 }
             }
-            assert_eq!(node.state().digest, from_scratch(&node), "seed {seed}");
+            assert_eq!(node.state().digest, recompute_digest(&node), "seed {seed}");
             let reader = node.reader();
             assert_eq!(
-                reader.newest_point().map(|point| point.state),
+                reader.newest_digest_point().map(|point| point.state),
                 Some(node.state().digest)
             );
-            let known = (1..=log.last_index().0).filter_map(|index| reader.point(Index(index)));
+            let known = (1..=log.last_index().0).filter_map(|index| reader.digest_point(Index(index)));
             trails.push(
                 known
                     .map(|point| (point.index, point))
@@ -97,8 +97,8 @@ fn incremental_digest_matches_full_recomputation() {
 
 #[test]
 fn digest_changes_only_with_included_data() {
-    let (mut node, mut log) = Node::founder();
-    let entries: Vec<Entry> = workload::entries(&mut log, 77, 600);
+    let (mut node, mut log) = Node::new_bootstrapped();
+    let entries: Vec<Entry> = workload::random_entries(&mut log, 77, 600);
     let (mut digest, mut rows) = (node.state().digest, digested_rows(&node));
     let mut changes = 0;
     for entry in entries {
@@ -108,7 +108,7 @@ fn digest_changes_only_with_included_data() {
             next_digest != digest,
             next_rows != rows,
             "entry {}",
-            node.state().applied().id.index
+            node.state().last_applied().id.index
         );
         changes += usize::from(next_digest != digest);
         (digest, rows) = (next_digest, next_rows);
@@ -119,31 +119,34 @@ fn digest_changes_only_with_included_data() {
 #[test]
 fn snapshot_preserves_digest() {
     let (mut node, mut log) = Node::with_session();
-    workload::run(&mut node, &mut log, 5, 300);
+    workload::apply_random_commands(&mut node, &mut log, 5, 300);
     let view = node.state().tables().view();
     let meta = node
         .snapshots()
         .create_from_view(&view, &node.state().configuration())
         .expect("a snapshot");
-    let mut other = Node::joining(2);
-    assert_eq!(other.reader().newest_point(), None);
-    other.receive(node.snapshots(), &meta);
+    let mut other = Node::new_joining(2);
+    assert_eq!(other.reader().newest_digest_point(), None);
+    other.receive_snapshot(node.snapshots(), &meta);
     let snapshots = other.snapshots().clone();
     other
         .state_mut()
-        .install(&snapshots, &meta)
+        .install_snapshot(&snapshots, &meta)
         .map(drop)
         .expect("installs");
-    assert_eq!(other.reader().newest_point(), node.reader().newest_point());
-    assert_eq!(other.reader().point(Index(5)), None, "of another history");
+    assert_eq!(
+        other.reader().newest_digest_point(),
+        node.reader().newest_digest_point()
+    );
+    assert_eq!(other.reader().digest_point(Index(5)), None, "of another history");
 }
 
 /// Nodes of different versions compare digests with the same `DIGEST_VERSION`. If this test fails because the hashed fields
 /// or the hash function changed, increment `DIGEST_VERSION` and update the expected value.
 #[test]
 fn digest_matches_golden_value() {
-    let (mut node, mut log) = Node::founder();
-    let entries = workload::entries(&mut log, 1, 300);
+    let (mut node, mut log) = Node::new_bootstrapped();
+    let entries = workload::random_entries(&mut log, 1, 300);
     node.state_mut().apply(&entries).map(drop).expect("applies");
     let digest = format!("{:032x}", node.state().digest.0);
     assert_eq!(

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::support::{Log, Node, authorship, key, put};
-use super::{page, run};
+use super::support::{Log, Node, authorship, key, publish_command};
+use super::{page, run_command};
 use crate::config::{Authorship, HistoryId, ImportedChange, Operation, Publish, Removal, VersionSelector};
 use crate::model::Attributes;
 use crate::state::{Command, InvalidCommand, Outcome};
@@ -31,12 +31,12 @@ fn history(node: &Node) -> Vec<(Operation, String, String)> {
         .collect()
 }
 
-fn contents(node: &Node) -> Vec<String> {
+fn history_contents(node: &Node) -> Vec<String> {
     history(node).into_iter().map(|(_, content, _)| content).collect()
 }
 
-fn trim(node: &mut Node, log: &mut Log, before_ms: i64, rows_max: u32) -> Outcome {
-    run(
+fn trim_history(node: &mut Node, log: &mut Log, before_ms: i64, rows_max: u32) -> Outcome {
+    run_command(
         node,
         log,
         Command::TrimHistory {
@@ -50,19 +50,19 @@ fn trim(node: &mut Node, log: &mut Log, before_ms: i64, rows_max: u32) -> Outcom
 #[test]
 fn rows_store_previous_content_and_outlive_config() {
     let (mut node, mut log) = Node::with_session();
-    let _inserted = run(&mut node, &mut log, put_with_history_limit("one", 1, 100));
-    let _updated = run(&mut node, &mut log, put_with_history_limit("two", 2, 100));
+    let _inserted = run_command(&mut node, &mut log, put_with_history_limit("one", 1, 100));
+    let _updated = run_command(&mut node, &mut log, put_with_history_limit("two", 2, 100));
     let beta = Publish {
         variant: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(3))
     };
-    let _gray = run(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
+    let _gray = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
     let removal = Removal {
         key: key("d"),
         variant: None,
         authorship: authorship(4),
     };
-    let _removed = run(&mut node, &mut log, Command::ConfigRemove(removal));
+    let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
     let expected = [
         (Operation::Delete, "two", ""),
         (Operation::Insert, "gray", ""),
@@ -100,7 +100,7 @@ fn rows_store_previous_content_and_outlive_config() {
     );
     let newest = node
         .reader()
-        .history_newest(&key("d"), rows.items[0].config_id)
+        .newest_history_row(&key("d"), rows.items[0].config_id)
         .expect("reads");
     assert_eq!(newest.map(|row| row.operation), Some(Operation::Delete));
 }
@@ -116,7 +116,7 @@ fn insert_row_resolves_content_without_storing_it() {
         let (operation, shown, _) = rows.last().expect("a row");
         assert_eq!((*operation, shown.as_str()), (Operation::Insert, content));
     };
-    let _inserted = run(&mut node, &mut log, put("d", &inserted, 1));
+    let _inserted = run_command(&mut node, &mut log, publish_command("d", &inserted, 1));
     let stored = node.rows();
     let content = inserted.as_bytes();
     let holds = |row: &&Bytes| row.windows(content.len()).any(|window| window == content);
@@ -126,16 +126,16 @@ fn insert_row_resolves_content_without_storing_it() {
         variant: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(2))
     };
-    let _gray = run(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
+    let _gray = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
     insert_shows(&node, &inserted);
-    let _updated = run(&mut node, &mut log, put_with_history_limit("two", 3, 100));
+    let _updated = run_command(&mut node, &mut log, put_with_history_limit("two", 3, 100));
     insert_shows(&node, &inserted);
     let removal = Removal {
         key: key("d"),
         variant: None,
         authorship: authorship(4),
     };
-    let _removed = run(&mut node, &mut log, Command::ConfigRemove(removal));
+    let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
     insert_shows(&node, &inserted);
     let node = node.restart(&log);
     insert_shows(&node, &inserted);
@@ -145,35 +145,35 @@ fn insert_row_resolves_content_without_storing_it() {
 fn each_config_keeps_its_newest_rows() {
     let (mut node, mut log) = Node::with_session();
     for number in 0..20 {
-        let _outcome = run(
+        let _outcome = run_command(
             &mut node,
             &mut log,
             put_with_history_limit(&number.to_string(), number, 5),
         );
     }
-    assert_eq!(contents(&node), ["18", "17", "16", "15", "14"]);
+    assert_eq!(history_contents(&node), ["18", "17", "16", "15", "14"]);
     // A lower limit takes effect with the next publish; a limit of 0 keeps no rows.
-    let _outcome = run(&mut node, &mut log, put_with_history_limit("20", 20, 2));
-    assert_eq!(contents(&node), ["19", "18"]);
-    let _outcome = run(&mut node, &mut log, put_with_history_limit("21", 21, 0));
-    assert_eq!(contents(&node), [""; 0]);
-    let _outcome = run(&mut node, &mut log, put_with_history_limit("22", 22, 100));
-    assert_eq!(contents(&node), ["21"]);
+    let _outcome = run_command(&mut node, &mut log, put_with_history_limit("20", 20, 2));
+    assert_eq!(history_contents(&node), ["19", "18"]);
+    let _outcome = run_command(&mut node, &mut log, put_with_history_limit("21", 21, 0));
+    assert_eq!(history_contents(&node), [""; 0]);
+    let _outcome = run_command(&mut node, &mut log, put_with_history_limit("22", 22, 100));
+    assert_eq!(history_contents(&node), ["21"]);
 }
 
 #[test]
 fn rows_expire_by_day_in_bounded_steps() {
     let (mut node, mut log) = Node::with_session();
     for day in 0..6 {
-        let _outcome = run(
+        let _outcome = run_command(
             &mut node,
             &mut log,
             put_with_history_limit(&day.to_string(), day * DAY_MS + 5, 100),
         );
-        let _outcome = run(
+        let _outcome = run_command(
             &mut node,
             &mut log,
-            put("other", &day.to_string(), day * DAY_MS + 6),
+            publish_command("other", &day.to_string(), day * DAY_MS + 6),
         );
     }
     let cutoff = 3 * DAY_MS + 10;
@@ -184,12 +184,12 @@ fn rows_expire_by_day_in_bounded_steps() {
             .is_some_and(|end_ms| end_ms <= cutoff)
     );
     assert_eq!(
-        trim(&mut node, &mut log, cutoff, 0),
+        trim_history(&mut node, &mut log, cutoff, 0),
         Outcome::HistoryTrimmed { rows: 0, more: true }
     );
     let mut trimmed = 0;
     loop {
-        match trim(&mut node, &mut log, cutoff, 2) {
+        match trim_history(&mut node, &mut log, cutoff, 2) {
             Outcome::HistoryTrimmed { rows, more } => {
                 assert!(rows <= 2);
                 trimmed += rows;
@@ -202,7 +202,7 @@ fn rows_expire_by_day_in_bounded_steps() {
     }
     // The trim removes days 0 to 2 of both configs. The cutoff is within day 3, whose rows are kept.
     assert_eq!(trimmed, 6);
-    assert_eq!(contents(&node), ["4", "3", "2"]);
+    assert_eq!(history_contents(&node), ["4", "3", "2"]);
     assert!(
         node.reader()
             .oldest_history_day_end_ms()
@@ -210,27 +210,27 @@ fn rows_expire_by_day_in_bounded_steps() {
             .is_none_or(|end_ms| end_ms > cutoff)
     );
     let mut node = node.restart(&log);
-    assert_eq!(contents(&node), ["4", "3", "2"]);
+    assert_eq!(history_contents(&node), ["4", "3", "2"]);
     assert_eq!(
-        trim(&mut node, &mut log, 9 * DAY_MS, 1_000),
+        trim_history(&mut node, &mut log, 9 * DAY_MS, 1_000),
         Outcome::HistoryTrimmed { rows: 6, more: false }
     );
-    assert_eq!(contents(&node), [""; 0]);
+    assert_eq!(history_contents(&node), [""; 0]);
     let rows = node.rows();
     assert!(
         !rows.keys().any(|(table, _)| (8..=10).contains(table)),
         "nothing of a history is left"
     );
-    let _outcome = run(
+    let _outcome = run_command(
         &mut node,
         &mut log,
         put_with_history_limit("new", 10 * DAY_MS, 100),
     );
-    assert_eq!(contents(&node), ["5"]);
+    assert_eq!(history_contents(&node), ["5"]);
 }
 
 #[test]
-fn trim_sees_earlier_entries_of_same_range() {
+fn history_trim_includes_entries_from_same_apply_batch() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
         log.command(put_with_history_limit("one", 1, 100)),
@@ -282,12 +282,12 @@ fn new_config_imports_history_from_another_registry() {
     };
     let (mut node, mut log) = Node::with_session();
     assert_eq!(
-        run(&mut node, &mut log, import("three", 40 * DAY_MS)),
+        run_command(&mut node, &mut log, import("three", 40 * DAY_MS)),
         Outcome::Refused(InvalidCommand::FeatureLevel)
     );
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(3));
-    let _inserted = run(&mut node, &mut log, import("three", 40 * DAY_MS));
-    let _updated = run(&mut node, &mut log, import("four", 41 * DAY_MS));
+    let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(3));
+    let _inserted = run_command(&mut node, &mut log, import("three", 40 * DAY_MS));
+    let _updated = run_command(&mut node, &mut log, import("four", 41 * DAY_MS));
     let expected = [
         (Operation::Update, "three"),
         (Operation::Insert, "three"),
@@ -308,18 +308,18 @@ fn new_config_imports_history_from_another_registry() {
         (5, "ann", "10.0.0.7")
     );
     // The age of the rows counts from the import, not from the original changes.
-    let _trimmed = trim(&mut node, &mut log, 40 * DAY_MS, 100);
+    let _trimmed = trim_history(&mut node, &mut log, 40 * DAY_MS, 100);
     assert_eq!(found(&node).len(), 4);
-    let _trimmed = trim(&mut node, &mut log, 41 * DAY_MS, 100);
+    let _trimmed = trim_history(&mut node, &mut log, 41 * DAY_MS, 100);
     assert_eq!(found(&node).len(), 1);
 }
 
 #[test]
-fn trim_finds_rows_written_behind_cursor() {
+fn history_trim_finds_rows_written_behind_cursor() {
     let (mut node, mut log) = Node::with_session();
     for (name, day) in [("m", 5), ("z", 5), ("a", 5), ("b", 2)] {
-        let _outcome = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
-        let trimmed = trim(&mut node, &mut log, 9 * DAY_MS, 1_000);
+        let _outcome = run_command(&mut node, &mut log, publish_command(name, "text", day * DAY_MS));
+        let trimmed = trim_history(&mut node, &mut log, 9 * DAY_MS, 1_000);
         assert_eq!(
             trimmed,
             Outcome::HistoryTrimmed { rows: 1, more: false },
@@ -334,7 +334,7 @@ fn oldest_history_selects_only_requested_size() {
     let mut dice = super::support::Random(7);
     for day in 0..6 {
         let text: String = (0..5_000).map(|_| format!("{:016x}", dice.next())).collect();
-        let _outcome = run(&mut node, &mut log, put("d", &text, day * DAY_MS));
+        let _outcome = run_command(&mut node, &mut log, publish_command("d", &text, day * DAY_MS));
     }
     node.state().sync().expect("synced");
     // The first row has no content of its own, and each later one has 80,000 bytes.
@@ -352,7 +352,7 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
     use crate::state::rows;
     let (mut node, mut log) = Node::with_session();
     for day in 0..5 {
-        let _outcome = run(
+        let _outcome = run_command(
             &mut node,
             &mut log,
             put_with_history_limit(&day.to_string(), day * DAY_MS, 100),
@@ -396,8 +396,8 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
         [true, true, false, false, false]
     );
     assert_eq!(
-        trim(&mut node, &mut log, 4 * DAY_MS, 1_000),
+        trim_history(&mut node, &mut log, 4 * DAY_MS, 1_000),
         Outcome::HistoryTrimmed { rows: 4, more: false }
     );
-    assert_eq!(contents(&node), ["3"]);
+    assert_eq!(history_contents(&node), ["3"]);
 }

@@ -5,8 +5,8 @@ use raft::{Entry, EntryKind};
 
 use super::support::{Log, Node, Random, authorship, key};
 use crate::access::{self, Account, Actions, PasswordHash};
-use crate::ai::resource::{Content, Key, Kind, Put, Resource};
-use crate::config::batch::{Expected, Step};
+use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
+use crate::config::batch::{Step, StepPrecondition};
 use crate::config::{Publish, Removal};
 use crate::follow::{self, BaseMd5s, Registered, SyncKey, SyncPhase, SyncRecord, SyncTask};
 use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
@@ -20,30 +20,30 @@ const SAMPLE_CONTENTS: [&str; 3] = ["one", "two", "three"];
 const FAR_FUTURE_MS: i64 = 4_000_000_000_000;
 
 /// Generates the next entry. It refers to the proposals and resources of `node`, so that most commands succeed.
-pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
-    let command = match random.below(12) {
-        0..=1 => Command::Access(Box::new(access(random))),
-        2..=3 => Command::ConfigBatch(steps(random)),
-        4 => Command::Resource(Box::new(resource(random, node))),
-        5..=6 => Command::Follow(Box::new(follow(random))),
+pub(super) fn random_entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
+    let command = match random.random_index(12) {
+        0..=1 => Command::Access(Box::new(random_access_edit(random))),
+        2..=3 => Command::ConfigBatch(random_steps(random)),
+        4 => Command::Resource(Box::new(random_resource_write(random, node))),
+        5..=6 => Command::Follow(Box::new(random_sync_edit(random))),
         7 => Command::Naming(NamingCommand::SwitchPut {
             name: "webhook:1".into(),
             value: random
-                .word(&["", r#"{"name":"chat","url":"http://127.0.0.1:1/token"}"#])
+                .pick_word(&["", r#"{"name":"chat","url":"http://127.0.0.1:1/token"}"#])
                 .into(),
             expected: None,
         }),
-        _ => Command::Proposal(Box::new(proposal(random, node))),
+        _ => Command::Proposal(Box::new(random_proposal_edit(random, node))),
     };
     let author = Author {
-        now_ms: random.below(5_000) as i64,
-        user: random.word(&USERS).into(),
+        now_ms: random.random_index(5_000) as i64,
+        user: random.pick_word(&USERS).into(),
         address: "10.0.0.1".into(),
-        standing: match random.once_in(4) {
+        standing: match random.one_in_n_chance(4) {
             true => *random.pick(&[AuthorType::Program, AuthorType::Follower]),
             false => AuthorType::Person,
         },
-        emergency: if random.once_in(10) { "outage" } else { "" }.into(),
+        emergency: if random.one_in_n_chance(10) { "outage" } else { "" }.into(),
         ..Author::default()
     };
     log.session.counter += 1;
@@ -52,45 +52,45 @@ pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
 }
 
 /// Generates an edit of the approvers and their external accounts.
-fn access(random: &mut Random) -> access::Edit {
-    let user = random.word(&USERS).into();
-    match random.below(8) {
-        0..=1 => access::Edit::CreateUser {
+fn random_access_edit(random: &mut Random) -> access::DirectoryEdit {
+    let user = random.pick_word(&USERS).into();
+    match random.random_index(8) {
+        0..=1 => access::DirectoryEdit::CreateUser {
             user,
-            password: PasswordHash::stored("$2a$10$one"),
+            password: PasswordHash::from_stored_hash("$2a$10$one"),
         },
-        2..=5 => access::Edit::Bind {
-            role: random.word(&["dev", "dev", EMERGENCY_ROLE]).into(),
+        2..=5 => access::DirectoryEdit::Bind {
+            role: random.pick_word(&["dev", "dev", EMERGENCY_ROLE]).into(),
             user,
         },
-        6 => access::Edit::Grant {
+        6 => access::DirectoryEdit::Grant {
             role: "dev".into(),
             resource: "*:*:config/*".into(),
             actions: Actions::Both,
-            is_mapped: random.once_in(2),
+            is_mapped: random.one_in_n_chance(2),
         },
-        _ => access::Edit::Link {
+        _ => access::DirectoryEdit::Link {
             user,
             account: Account {
                 source: "ldap".into(),
-                id: random.word(&["7", "8"]).into(),
-                name: random.word(&USERS).into(),
+                id: random.pick_word(&["7", "8"]).into(),
+                name: random.pick_word(&USERS).into(),
             },
         },
     }
 }
 
 /// Generates changes of one or two configs.
-fn steps(random: &mut Random) -> Vec<Step> {
-    let names = &["guarded", "free"][random.below(2) as usize..];
+fn random_steps(random: &mut Random) -> Vec<Step> {
+    let names = &["guarded", "free"][random.random_index(2) as usize..];
     let step = |name: &&str| {
-        let expected = match random.below(6) {
-            0 => Expected::Nothing,
-            1 => Expected::Content(md5(random)),
-            _ => Expected::Anything,
+        let expected = match random.random_index(6) {
+            0 => StepPrecondition::Nothing,
+            1 => StepPrecondition::Content(random_md5(random)),
+            _ => StepPrecondition::Anything,
         };
-        let authorship = authorship(random.below(9) as i64);
-        if random.once_in(5) {
+        let authorship = authorship(random.random_index(9) as i64);
+        if random.one_in_n_chance(5) {
             let removal = Removal {
                 key: key(name),
                 variant: None,
@@ -99,41 +99,41 @@ fn steps(random: &mut Random) -> Vec<Step> {
             return Step::remove(removal, expected);
         }
         Step::publish(
-            Publish::new(key(name), random.word(&SAMPLE_CONTENTS), authorship),
+            Publish::new(key(name), random.pick_word(&SAMPLE_CONTENTS), authorship),
             expected,
         )
     };
     names.iter().map(step).collect()
 }
 
-fn md5(random: &mut Random) -> Md5 {
-    Md5::of(random.word(&SAMPLE_CONTENTS).as_bytes())
+fn random_md5(random: &mut Random) -> Md5 {
+    Md5::of(random.pick_word(&SAMPLE_CONTENTS).as_bytes())
 }
 
-fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
+fn random_proposal_edit(random: &mut Random, node: &Node) -> ProposalEdit {
     use proposal::Edit;
     let mut open = node.reader().proposals().expect("reads");
-    open.retain(|proposal| proposal.phase == proposal::Phase::Open);
+    open.retain(|proposal| proposal.phase == proposal::ProposalStatus::Open);
     let chosen = (!open.is_empty()).then(|| random.pick(&open));
     let (id, revision) = chosen.map_or((1, 1), |proposal| (proposal.id, proposal.revision));
-    let text = random.word(&SAMPLE_CONTENTS).to_owned();
-    let time = random.once_in(3).then(|| ScheduledTime {
+    let text = random.pick_word(&SAMPLE_CONTENTS).to_owned();
+    let time = random.one_in_n_chance(3).then(|| ScheduledTime {
         at_ms: FAR_FUTURE_MS,
-        is_guarded: random.once_in(2),
+        is_guarded: random.one_in_n_chance(2),
     });
     let rules = ProposedRules {
         namespace_id: "public".to_owned(),
         rules: vec![Rule {
             data_id: "guarded".to_owned(),
-            approvals: random.below(3) as u32,
+            approvals: random.random_index(3) as u32,
             ..Rule::default()
         }],
     };
-    let edit = match random.below(16) {
+    let edit = match random.random_index(16) {
         0..=2 => Edit::Open {
             subject: None,
             reason: text,
-            rules: random.once_in(5).then_some(rules),
+            rules: random.one_in_n_chance(5).then_some(rules),
             time,
         },
         3 => Edit::Revise {
@@ -144,13 +144,13 @@ fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
         },
         4 => Edit::Schedule { id, revision, time },
         5..=8 => Edit::Approve { id, revision },
-        9 if random.once_in(2) => Edit::Reject { id, text },
+        9 if random.one_in_n_chance(2) => Edit::Reject { id, text },
         9 => Edit::Withdraw { id },
         10 => Edit::Comment { id, text },
         11..=13 => Edit::Publish {
             id,
             revision,
-            is_due: random.once_in(4),
+            is_due: random.one_in_n_chance(4),
             only_removes: false,
         },
         14 => Edit::Fail {
@@ -161,18 +161,18 @@ fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
         _ => Edit::SetRules(rules),
     };
     let steps = match edit {
-        Edit::Open { rules: None, .. } | Edit::Revise { .. } => steps(random),
+        Edit::Open { rules: None, .. } | Edit::Revise { .. } => random_steps(random),
         _ => Vec::new(),
     };
     ProposalEdit { steps, ..edit.into() }
 }
 
 /// Adds a version to a prompt or a skill, or removes it with all versions.
-fn resource(random: &mut Random, node: &Node) -> Put {
+fn random_resource_write(random: &mut Random, node: &Node) -> AiResourceWrite {
     let key = Key {
         kind: *random.pick(&[Kind::Prompt, Kind::Skill]),
         namespace: NamespaceId::new("dev"),
-        name: random.word(&["one", "two"]).into(),
+        name: random.pick_word(&["one", "two"]).into(),
     };
     let mut resource = Resource::default();
     let read = node.reader().for_each_resource(|found, stored| {
@@ -181,8 +181,8 @@ fn resource(random: &mut Random, node: &Node) -> Put {
         }
     });
     read.expect("reads");
-    let expected = resource.revision + u64::from(random.once_in(6));
-    let text = random.word(&SAMPLE_CONTENTS).as_bytes();
+    let expected = resource.revision + u64::from(random.one_in_n_chance(6));
+    let text = random.pick_word(&SAMPLE_CONTENTS).as_bytes();
     let content = Content {
         bytes: Bytes::from_static(text),
         md5: Md5::of(text),
@@ -192,8 +192,8 @@ fn resource(random: &mut Random, node: &Node) -> Put {
     };
     let (_, contents) = resource.create_draft(None, true, content).expect("a draft");
     resource.submit(None, 8).expect("a draft");
-    let stays = !random.once_in(5);
-    Put {
+    let stays = !random.one_in_n_chance(5);
+    AiResourceWrite {
         key,
         expected,
         resource: stays.then_some(resource),
@@ -201,15 +201,17 @@ fn resource(random: &mut Random, node: &Node) -> Put {
     }
 }
 
-fn follow(random: &mut Random) -> follow::SyncEdit {
+fn random_sync_edit(random: &mut Random) -> follow::SyncEdit {
     use follow::SyncEdit;
     let service = ServiceKey::new(&NamespaceId::new("followed"), "g", "a");
     let endpoint = Endpoint::new("127.0.0.1", 1, "c1");
-    match random.below(10) {
+    match random.random_index(10) {
         0..=1 => SyncEdit::Begin(SyncTask {
-            url: random.word(&["http://127.0.0.1:1", "http://127.0.0.2:1"]).into(),
+            url: random
+                .pick_word(&["http://127.0.0.1:1", "http://127.0.0.2:1"])
+                .into(),
             namespaces: vec![NamespaceId::new("followed")],
-            is_read_only: random.once_in(3),
+            is_read_only: random.one_in_n_chance(3),
             ..SyncTask::default()
         }),
         2 => SyncEdit::Turn(*random.pick(&[
@@ -221,12 +223,12 @@ fn follow(random: &mut Random) -> follow::SyncEdit {
         3 => SyncEdit::Confirm,
         4..=5 => {
             let note = SyncRecord::Agreed {
-                registry: follow::RegistryId::FOLLOWED,
+                registry: follow::RegistryId::CURRENT_SYNC_TASK,
                 agreed: BaseMd5s {
-                    theirs: md5(random),
-                    ours: md5(random),
+                    theirs: random_md5(random),
+                    ours: random_md5(random),
                 },
-                lost: random.once_in(3).then(|| md5(random)),
+                lost: random.one_in_n_chance(3).then(|| random_md5(random)),
             };
             let about = [
                 SyncKey::Config(key("free")),
@@ -234,17 +236,21 @@ fn follow(random: &mut Random) -> follow::SyncEdit {
             ];
             SyncEdit::Note(vec![(
                 random.pick(&about).clone(),
-                random.once_in(2).then_some(note),
+                random.one_in_n_chance(2).then_some(note),
             )])
         }
         6..=7 => {
             let copy = Registered {
                 instance: std::sync::Arc::default(),
-                healthy: random.once_in(2),
+                healthy: random.one_in_n_chance(2),
             };
-            SyncEdit::Copy(vec![(service, endpoint, random.once_in(2).then_some(copy))])
+            SyncEdit::Copy(vec![(
+                service,
+                endpoint,
+                random.one_in_n_chance(2).then_some(copy),
+            )])
         }
-        8 => SyncEdit::Report(random.word(&SAMPLE_CONTENTS).into()),
+        8 => SyncEdit::Report(random.pick_word(&SAMPLE_CONTENTS).into()),
         _ => SyncEdit::End,
     }
 }

@@ -2,39 +2,46 @@
 
 use raft::EntryKind;
 
-use super::support::{Log, Node, key, put};
-use super::{page, run};
-use crate::access::{Edit, PasswordHash};
+use super::support::{Log, Node, key, publish_command};
+use super::{page, run_command};
+use crate::access::{DirectoryEdit, PasswordHash};
 use crate::state::{Command, Outcome};
 
 const DAY_MS: i64 = 86_400_000;
 
-fn at_level(level: u32) -> (Node, Log) {
+fn node_at_feature_level(level: u32) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
-    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(level));
+    let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(level));
     (node, log)
 }
 
 fn create_user(name: &str) -> Command {
-    Command::Access(Box::new(Edit::CreateUser {
+    Command::Access(Box::new(DirectoryEdit::CreateUser {
         user: name.into(),
-        password: PasswordHash::stored("$2a$10$one"),
+        password: PasswordHash::from_stored_hash("$2a$10$one"),
     }))
 }
 
-fn checked_put(log: &mut Log, revision: u64) -> raft::Entry {
+fn publish_with_access_revision(log: &mut Log, revision: u64) -> raft::Entry {
     log.session.counter += 1;
-    let payload =
-        put("a", "text", 1).encode_with_access_revision(None, Some(revision), log.session, log.low_watermark);
+    let payload = publish_command("a", "text", 1).encode_with_access_revision(
+        None,
+        Some(revision),
+        log.session,
+        log.low_watermark,
+    );
     log.entry(EntryKind::Command, payload)
 }
 
 #[test]
 fn stale_access_revision_is_rejected() {
-    let (mut node, mut log) = at_level(5);
+    let (mut node, mut log) = node_at_feature_level(5);
     let before = node.reader().access_revision();
     // Use one batch, so that the user change is not yet visible to readers.
-    let entries = [log.command(create_user("ann")), checked_put(&mut log, before)];
+    let entries = [
+        log.command(create_user("ann")),
+        publish_with_access_revision(&mut log, before),
+    ];
     let done = node.state_mut().apply(&entries).expect("applies");
     assert_eq!(done.applied[1].outcome, Outcome::AccessOutdated);
     assert!(node.reader().get(&key("a")).is_none());
@@ -44,23 +51,23 @@ fn stale_access_revision_is_rejected() {
     assert!(after > before);
     let done = node
         .state_mut()
-        .apply(&[checked_put(&mut log, after)])
+        .apply(&[publish_with_access_revision(&mut log, after)])
         .expect("applies");
     assert!(matches!(done.applied[0].outcome, Outcome::ConfigInserted(_)));
 }
 
 #[test]
 fn access_revision_is_not_stored_below_level_5() {
-    let (mut node, mut log) = at_level(4);
-    let _created = run(&mut node, &mut log, create_user("ann"));
+    let (mut node, mut log) = node_at_feature_level(4);
+    let _created = run_command(&mut node, &mut log, create_user("ann"));
     assert_eq!(node.reader().access_revision(), 0);
 }
 
 #[test]
 fn retention_keeps_later_row_with_old_timestamp() {
-    let (mut node, mut log) = at_level(5);
+    let (mut node, mut log) = node_at_feature_level(5);
     for (name, day) in [("expired", 10), ("recent", 400), ("wrong-clock", 5)] {
-        let _published = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
+        let _published = run_command(&mut node, &mut log, publish_command(name, "text", day * DAY_MS));
     }
     let before_ms = 370 * DAY_MS;
     let trim = Command::TrimHistory {
@@ -69,7 +76,7 @@ fn retention_keeps_later_row_with_old_timestamp() {
         retained: node.reader().first_retained_row(before_ms).expect("reads"),
     };
     assert_eq!(
-        run(&mut node, &mut log, trim),
+        run_command(&mut node, &mut log, trim),
         Outcome::HistoryTrimmed { rows: 1, more: false }
     );
     let rows = ["expired", "recent", "wrong-clock"].map(|name| {

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 
-use super::support::{Node, authorship, key, put};
+use super::support::{Node, authorship, key, publish_command};
 use crate::config::gray::{EXPRESSION_MAX, GRAY_VERSIONS_MAX, NAME_MAX, RULE_VERSION};
 use crate::config::{Authorship, ConfigId, GrayError, GrayRule, Publish, VersionSelector};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
@@ -16,7 +16,7 @@ use crate::state::{
     NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome,
     REMOVE_BATCH_MAX, SESSION_WINDOW, TRIM_ROWS_MAX, dedup,
 };
-use Expected::{Is, Stored};
+use ExpectedOutcome::{Is, Stored};
 
 #[test]
 fn level_1_limits_are_unchanged() {
@@ -63,8 +63,8 @@ fn commands_succeed_at_limit_and_are_rejected_beyond() {
         let outcome = done.applied[0].outcome;
         let is_stored = matches!(outcome, Outcome::ConfigInserted(_) | Outcome::ConfigUpdated(_));
         match expected {
-            Expected::Stored => assert!(is_stored, "command {number}: {outcome:?}"),
-            Expected::Is(expected) => assert_eq!(outcome, expected, "command {number}"),
+            ExpectedOutcome::Stored => assert!(is_stored, "command {number}: {outcome:?}"),
+            ExpectedOutcome::Is(expected) => assert_eq!(outcome, expected, "command {number}"),
         }
     }
     let rows = node.rows();
@@ -78,17 +78,17 @@ fn commands_succeed_at_limit_and_are_rejected_beyond() {
 }
 
 /// Expected result of a command.
-pub(super) enum Expected {
+pub(super) enum ExpectedOutcome {
     /// The config is published.
     Stored,
     /// Exactly this outcome.
     Is(Outcome),
 }
 
-const MALFORMED: Expected = Is(Outcome::Refused(InvalidCommand::Malformed));
+const MALFORMED: ExpectedOutcome = Is(Outcome::Refused(InvalidCommand::Malformed));
 
 /// Pairs of commands: one at a limit, one beyond it.
-pub(super) fn boundary_cases() -> Vec<(Command, Expected)> {
+pub(super) fn boundary_cases() -> Vec<(Command, ExpectedOutcome)> {
     let mut commands = history_cases();
     commands.extend(gray_version_cases());
     commands.extend(key_and_batch_cases());
@@ -97,7 +97,7 @@ pub(super) fn boundary_cases() -> Vec<(Command, Expected)> {
 }
 
 /// A day with more rows than one command removes, and a config whose history limit was lowered.
-fn history_cases() -> Vec<(Command, Expected)> {
+fn history_cases() -> Vec<(Command, ExpectedOutcome)> {
     let publish = |data_id: &str, number: u32, history_max: u32| {
         let authorship = Authorship {
             history_max,
@@ -122,7 +122,7 @@ fn history_cases() -> Vec<(Command, Expected)> {
     commands
 }
 
-fn gray_version_cases() -> Vec<(Command, Expected)> {
+fn gray_version_cases() -> Vec<(Command, ExpectedOutcome)> {
     let variant = |data_id: &str, name: &str, rule: GrayRule| {
         let name = name.into();
         Command::ConfigPut(Box::new(Publish {
@@ -152,21 +152,21 @@ fn gray_version_cases() -> Vec<(Command, Expected)> {
     commands
 }
 
-fn key_and_batch_cases() -> Vec<(Command, Expected)> {
+fn key_and_batch_cases() -> Vec<(Command, ExpectedOutcome)> {
     let rest = 4_096 - key("").as_bytes().len();
     let batch = |count| Command::ConfigRemoveBatch {
         configs: (0..count).map(|id| (key("none"), ConfigId(id))).collect(),
         authorship: authorship(1),
     };
     vec![
-        (put(&"k".repeat(rest), "at", 1), Stored),
-        (put(&"k".repeat(rest + 1), "beyond", 1), MALFORMED),
+        (publish_command(&"k".repeat(rest), "at", 1), Stored),
+        (publish_command(&"k".repeat(rest + 1), "beyond", 1), MALFORMED),
         (batch(4_096), Is(Outcome::ConfigsRemoved(0))),
         (batch(4_097), MALFORMED),
     ]
 }
 
-fn naming_cases() -> Vec<(Command, Expected)> {
+fn naming_cases() -> Vec<(Command, ExpectedOutcome)> {
     let service = ServiceKey::new(&NamespaceId::default(), "g", "limits");
     let endpoint = Endpoint::new("10.0.0.1", 1, "c");
     let health = |count| {

@@ -8,7 +8,8 @@ use super::workload::Workload;
 use super::{page, support::Log};
 use crate::access::VisibilityFilter;
 use crate::config::{
-    Authorship, ConfigId, Expectation, GrayError, HistoryId, Operation, Publish, Query, VersionSelector,
+    Authorship, ConfigId, GrayError, HistoryId, Operation, Publish, PublishPrecondition, Query,
+    VersionSelector,
 };
 use crate::model::{ConfigKey, Md5, NamespaceId};
 use crate::namespace::NamespaceError;
@@ -17,7 +18,7 @@ use crate::state::{Command, Outcome};
 const DAY_MS: i64 = 86_400_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Stored {
+struct ModelConfigVersion {
     id: u64,
     content: Vec<u8>,
     kind: &'static str,
@@ -30,7 +31,7 @@ struct Stored {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Row {
+struct ModelHistoryRow {
     nid: u64,
     operation: Operation,
     gray: String,
@@ -40,13 +41,13 @@ struct Row {
 }
 
 /// The config key and the gray version name (empty for the stable version).
-type Name = (ConfigKey, String);
+type ConfigVersionKey = (ConfigKey, String);
 
 #[derive(Default)]
 struct Model {
-    stored: BTreeMap<Name, Stored>,
+    stored: BTreeMap<ConfigVersionKey, ModelConfigVersion>,
     /// Each row with the day that determines when it is trimmed.
-    history: BTreeMap<ConfigKey, Vec<(Row, i64)>>,
+    history: BTreeMap<ConfigKey, Vec<(ModelHistoryRow, i64)>>,
     namespaces: Vec<(NamespaceId, String)>,
 }
 
@@ -110,7 +111,7 @@ impl Model {
             return Outcome::GrayRefused(GrayError::RuleFormat);
         }
         let old = self.stored.get(&name).cloned();
-        if let (Expectation::Md5(md5), Some(old)) = (publish.expectation, &old)
+        if let (PublishPrecondition::Md5(md5), Some(old)) = (publish.expectation, &old)
             && md5 != Md5::of(&old.content)
         {
             return Outcome::CasMismatch;
@@ -122,7 +123,7 @@ impl Model {
             .map(|tags| tags.iter().map(|tag| tag.to_string()).collect());
         let old_tags = || old.as_ref().map(|old| old.tags.clone()).unwrap_or_default();
         let old_app = || old.as_ref().map(|old| old.app_name.clone()).unwrap_or_default();
-        let new = Stored {
+        let new = ModelConfigVersion {
             id: old.as_ref().map_or(index << 12, |old| old.id),
             content: publish.content.to_vec(),
             kind: publish.kind.as_str(),
@@ -148,13 +149,13 @@ impl Model {
         } else {
             Operation::Update
         };
-        let told = old.unwrap_or_else(|| new.clone());
-        self.append_history_row(&name, operation, &told, &publish.authorship, index << 12);
+        let reported = old.unwrap_or_else(|| new.clone());
+        self.append_history_row(&name, operation, &reported, &publish.authorship, index << 12);
         self.stored.insert(name, new);
         outcome
     }
 
-    fn remove(&mut self, name: &Name, authorship: &Authorship, nid: u64) -> bool {
+    fn remove(&mut self, name: &ConfigVersionKey, authorship: &Authorship, nid: u64) -> bool {
         let Some(old) = self.stored.remove(name) else {
             return false;
         };
@@ -164,9 +165,9 @@ impl Model {
 
     fn append_history_row(
         &mut self,
-        (key, gray): &Name,
+        (key, gray): &ConfigVersionKey,
         operation: Operation,
-        told: &Stored,
+        reported: &ModelConfigVersion,
         authorship: &Authorship,
         nid: u64,
     ) {
@@ -175,11 +176,11 @@ impl Model {
             .now_ms
             .div_euclid(DAY_MS)
             .max(rows.last().map_or(0, |(_, day)| *day));
-        let row = Row {
+        let row = ModelHistoryRow {
             nid,
             operation,
             gray: gray.clone(),
-            content: told.content.clone(),
+            content: reported.content.clone(),
             at_ms: authorship.now_ms,
             user: authorship.user.clone(),
         };
@@ -189,7 +190,7 @@ impl Model {
     }
 
     /// Removes the rows of days that have ended.
-    fn trim(&mut self, before_ms: i64) -> u32 {
+    fn trim_history(&mut self, before_ms: i64) -> u32 {
         let end_day = before_ms.div_euclid(DAY_MS);
         let mut count = 0;
         for rows in self.history.values_mut() {
@@ -201,20 +202,20 @@ impl Model {
     }
 }
 
-fn compare(node: &Node, model: &Model, seed: u64) {
+fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
     let reader = node.reader();
     let everything = page(1, 10_000);
     for namespace in ["", "dev", "test"] {
         let query = Query::all(NamespaceId::new(namespace));
         let found = reader.search(&query, &VisibilityFilter::everything(), everything);
-        let formal = |(key, gray): &Name| gray.is_empty() && key.namespace() == namespace;
+        let formal = |(key, gray): &ConfigVersionKey| gray.is_empty() && key.namespace() == namespace;
         let mut expected: Vec<_> = model.stored.iter().filter(|(name, _)| formal(name)).collect();
         expected.sort_by_key(|(_, stored)| stored.id);
         assert_eq!(found.total, expected.len(), "seed {seed}");
         for (entry, ((key, _), stored)) in found.items.iter().zip(expected) {
             assert_eq!(&entry.key, key, "seed {seed}");
             let tags: Vec<String> = entry.attributes.tags.iter().map(|tag| tag.to_string()).collect();
-            let got = Stored {
+            let got = ModelConfigVersion {
                 id: entry.id.0,
                 content: entry.content.to_vec(),
                 kind: entry.attributes.kind.as_str(),
@@ -227,7 +228,11 @@ fn compare(node: &Node, model: &Model, seed: u64) {
             };
             assert_eq!(&got, stored, "seed {seed}");
             assert_eq!(
-                reader.detail(key).expect("reads").expect("is there").entry,
+                reader
+                    .config_with_author(key)
+                    .expect("reads")
+                    .expect("is there")
+                    .entry,
                 **entry,
                 "seed {seed}"
             );
@@ -235,7 +240,7 @@ fn compare(node: &Node, model: &Model, seed: u64) {
     }
     for ((key, name), stored) in model.stored.iter().filter(|((_, name), _)| !name.is_empty()) {
         let gray = reader
-            .gray(key, name)
+            .gray_version(key, name)
             .unwrap_or_else(|| panic!("{key} {name} is missing, seed {seed}"));
         let variant = VersionSelector::Gray {
             name: gray.name.clone(),
@@ -250,12 +255,12 @@ fn compare(node: &Node, model: &Model, seed: u64) {
     let keys: std::collections::BTreeSet<_> = model.stored.keys().map(|(key, _)| key).collect();
     assert_eq!(
         keys.iter()
-            .map(|key| reader.grays(key).as_slice().len())
+            .map(|key| reader.gray_versions(key).as_slice().len())
             .sum::<usize>(),
         grays,
         "seed {seed}"
     );
-    compare_history(node, model, seed);
+    assert_history_matches_model(node, model, seed);
     let listed: Vec<_> = reader
         .namespaces()
         .into_iter()
@@ -265,15 +270,15 @@ fn compare(node: &Node, model: &Model, seed: u64) {
     assert_eq!(listed, model.namespaces, "seed {seed}");
 }
 
-fn compare_history(node: &Node, model: &Model, seed: u64) {
+fn assert_history_matches_model(node: &Node, model: &Model, seed: u64) {
     for (key, rows) in &model.history {
-        let rows: Vec<Row> = rows.iter().map(|(row, _)| row.clone()).collect();
+        let rows: Vec<ModelHistoryRow> = rows.iter().map(|(row, _)| row.clone()).collect();
         let found = node.reader().history(key, page(1, 10_000)).expect("reads");
-        let found: Vec<Row> = found
+        let found: Vec<ModelHistoryRow> = found
             .items
             .into_iter()
             .rev()
-            .map(|row| Row {
+            .map(|row| ModelHistoryRow {
                 nid: row.id.0,
                 operation: row.operation,
                 gray: row.variant.gray_name().into(),
@@ -291,7 +296,7 @@ fn compare_history(node: &Node, model: &Model, seed: u64) {
 }
 
 /// Trims until nothing is due, and compares the number of removed rows.
-fn trim(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed: u64) {
+fn trim_history(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed: u64) {
     let mut trimmed = 0;
     loop {
         let entry = log.command(Command::TrimHistory {
@@ -308,7 +313,7 @@ fn trim(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed:
             break;
         }
     }
-    assert_eq!(trimmed, model.trim(before_ms), "seed {seed}");
+    assert_eq!(trimmed, model.trim_history(before_ms), "seed {seed}");
 }
 
 #[test]
@@ -320,7 +325,7 @@ fn random_commands_match_model() {
         for round in 0..25 {
             let (mut entries, mut expected) = (Vec::new(), Vec::new());
             let mut before_ms = None;
-            for _ in 0..1 + workload.random.below(30) {
+            for _ in 0..1 + workload.random.random_index(30) {
                 let command = workload.command(&ids);
                 if let Command::TrimHistory {
                     before_ms: moment, ..
@@ -341,9 +346,9 @@ fn random_commands_match_model() {
             let outcomes: Vec<_> = done.applied.iter().map(|applied| applied.outcome).collect();
             assert_eq!(outcomes, expected, "seed {seed} round {round}");
             if let Some(before_ms) = before_ms {
-                trim(&mut node, &mut log, &mut model, before_ms, seed);
+                trim_history(&mut node, &mut log, &mut model, before_ms, seed);
             }
-            compare(&node, &model, seed);
+            assert_matches_model(&node, &model, seed);
         }
     }
 }

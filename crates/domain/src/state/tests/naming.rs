@@ -6,46 +6,49 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::support::{Node, Random};
-use super::{run, workload};
+use super::{run_command, workload};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Filter, Instance, InstanceOverride, Metadata, MetadataPatch, Origin, OverridePatch,
-    Registry, Replicated, ServiceMetadata, ServiceRejection, StampClock, StoredInstance, View,
+    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, StampClock, StoredInstance, View,
 };
 use crate::state::reader::OverrideInfo;
-use crate::state::{Applied, Command, Event, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome, ReadError};
+use crate::state::{
+    AppliedCommand, Command, Event, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome, ReadError,
+};
 
 fn service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new("dev"), "g", name)
 }
 
-fn at(port: u16) -> Endpoint {
+fn endpoint_with_port(port: u16) -> Endpoint {
     Endpoint::new("10.0.0.1", port, "c1")
 }
 
 fn random_service(random: &mut Random) -> ServiceKey {
-    let namespace = NamespaceId::new(random.word(&["", "dev"]));
-    ServiceKey::new(&namespace, "g", random.word(&["a", "ab"]))
+    let namespace = NamespaceId::new(random.pick_word(&["", "dev"]));
+    ServiceKey::new(&namespace, "g", random.pick_word(&["a", "ab"]))
 }
 
 fn random_endpoint(random: &mut Random) -> Endpoint {
     let (ip, cluster) = (
-        random.word(&["10.0.0.1", "10.0.0.11"]),
-        random.word(&["c1", "c2"]),
+        random.pick_word(&["10.0.0.1", "10.0.0.11"]),
+        random.pick_word(&["c1", "c2"]),
     );
-    Endpoint::new(ip, random.below(2) as u16, cluster)
+    Endpoint::new(ip, random.random_index(2) as u16, cluster)
 }
 
 fn random_metadata(random: &mut Random) -> Metadata {
-    let pairs = (0..random.below(3)).map(|_| (random.word(&["x", "y", "z"]), random.word(&["1", "2"])));
+    let pairs = (0..random.random_index(3))
+        .map(|_| (random.pick_word(&["x", "y", "z"]), random.pick_word(&["1", "2"])));
     pairs.collect()
 }
 
 fn random_settings(random: &mut Random) -> ServiceMetadata {
     ServiceMetadata {
-        ephemeral: random.once_in(3),
+        ephemeral: random.one_in_n_chance(3),
         protect_threshold: *random.pick(&[0.0, 0.5]),
-        selector: random.word(&["", "{}"]).into(),
+        selector: random.pick_word(&["", "{}"]).into(),
         awaits_instances: false,
         metadata: random_metadata(random),
     }
@@ -55,24 +58,24 @@ fn random_persistent(random: &mut Random) -> StoredInstance {
     StoredInstance {
         instance: Arc::new(Instance {
             weight: *random.pick(&[0.0, 1.0, 2.5]),
-            enabled: !random.once_in(5),
+            enabled: !random.one_in_n_chance(5),
             metadata: random_metadata(random),
         }),
-        healthy: !random.once_in(4),
+        healthy: !random.one_in_n_chance(4),
     }
 }
 
 fn random_patch(random: &mut Random) -> OverridePatch {
     OverridePatch {
-        weight: random.once_in(2).then_some(7.0),
-        enabled: random.once_in(2).then_some(false),
+        weight: random.one_in_n_chance(2).then_some(7.0),
+        enabled: random.one_in_n_chance(2).then_some(false),
         until_ms: None,
         over_ms: None,
-        metadata: match random.below(4) {
+        metadata: match random.random_index(4) {
             0 => MetadataPatch::Keep,
             1 => MetadataPatch::Set(random_metadata(random)),
             2 => MetadataPatch::Merge(random_metadata(random)),
-            _ => MetadataPatch::Remove([Box::from(random.word(&["x", "y"]))].into()),
+            _ => MetadataPatch::Remove([Box::from(random.pick_word(&["x", "y"]))].into()),
         },
     }
 }
@@ -80,21 +83,21 @@ fn random_patch(random: &mut Random) -> OverridePatch {
 /// Adds an expiry time to some overrides. Requires feature level 2.
 fn with_random_expiry(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
-        patch.until_ms = random.once_in(3).then(|| random.below(9) as i64);
-        patch.over_ms = random.once_in(4).then(|| random.below(9) as i64);
+        patch.until_ms = random.one_in_n_chance(3).then(|| random.random_index(9) as i64);
+        patch.over_ms = random.one_in_n_chance(4).then(|| random.random_index(9) as i64);
     }
     if let Command::Naming(NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. }) =
         &mut command
     {
-        set.awaits_instances = random.once_in(3);
+        set.awaits_instances = random.one_in_n_chance(3);
     }
     command
 }
 
 /// Generates a command from a small set of names, so that commands interact. `index` is the approximate end of the log.
-pub(super) fn command(random: &mut Random, index: Index) -> Command {
-    let seen = |random: &mut Random| Index(index.0.saturating_sub(random.below(30)));
-    match random.below(15) {
+pub(super) fn random_naming_command(random: &mut Random, index: Index) -> Command {
+    let seen = |random: &mut Random| Index(index.0.saturating_sub(random.random_index(30)));
+    match random.random_index(15) {
         0..=3 => Command::Naming(NamingCommand::InstancePut {
             service: random_service(random),
             endpoint: random_endpoint(random),
@@ -105,8 +108,14 @@ pub(super) fn command(random: &mut Random, index: Index) -> Command {
             endpoint: random_endpoint(random),
         }),
         6 => Command::Naming(NamingCommand::Health(
-            (0..random.below(5))
-                .map(|_| (random_service(random), random_endpoint(random), random.once_in(2)))
+            (0..random.random_index(5))
+                .map(|_| {
+                    (
+                        random_service(random),
+                        random_endpoint(random),
+                        random.one_in_n_chance(2),
+                    )
+                })
                 .collect(),
         )),
         7 => Command::Naming(NamingCommand::ServiceCreate {
@@ -120,30 +129,32 @@ pub(super) fn command(random: &mut Random, index: Index) -> Command {
         9 => Command::Naming(NamingCommand::ServiceRemove(random_service(random))),
         10 => Command::Naming(NamingCommand::ClusterPut {
             service: random_service(random),
-            cluster: random.word(&["c1", "c2"]).into(),
+            cluster: random.pick_word(&["c1", "c2"]).into(),
             set: ClusterMetadata {
-                check_port: random.below(3) as u16,
-                use_instance_port: random.once_in(2),
+                check_port: random.random_index(3) as u16,
+                use_instance_port: random.one_in_n_chance(2),
                 checker: "{}".into(),
                 metadata: random_metadata(random),
             },
-            ephemeral: random.once_in(2),
+            ephemeral: random.one_in_n_chance(2),
         }),
         13 => Command::Naming(NamingCommand::SwitchPut {
-            name: random.word(&["check", "distro"]).into(),
-            value: random.word(&["true", "false", ""]).into(),
+            name: random.pick_word(&["check", "distro"]).into(),
+            value: random.pick_word(&["true", "false", ""]).into(),
             expected: None,
         }),
         11..=12 => Command::Naming(NamingCommand::OverridePut {
             service: random_service(random),
-            endpoints: (0..random.below(3)).map(|_| random_endpoint(random)).collect(),
+            endpoints: (0..random.random_index(3))
+                .map(|_| random_endpoint(random))
+                .collect(),
             patch: random_patch(random),
         }),
         _ => Command::Naming(NamingCommand::Sweep {
-            services: (0..random.below(3))
+            services: (0..random.random_index(3))
                 .map(|_| (random_service(random), seen(random)))
                 .collect(),
-            overrides: (0..random.below(3))
+            overrides: (0..random.random_index(3))
                 .map(|_| (random_service(random), random_endpoint(random), seen(random)))
                 .collect(),
         }),
@@ -172,7 +183,7 @@ impl Model {
         }
     }
 
-    fn forget(&mut self, service: &ServiceKey) {
+    fn remove_service_settings(&mut self, service: &ServiceKey) {
         self.services.remove(service);
         self.clusters.retain(|(other, _), _| other != service);
         self.overrides.retain(|(other, _), _| other != service);
@@ -228,7 +239,7 @@ impl Model {
                 if !self.services.contains_key(&service) {
                     return Outcome::NamingRefused(ServiceRejection::Missing);
                 }
-                self.forget(&service);
+                self.remove_service_settings(&service);
             }
             Command::Naming(NamingCommand::ClusterPut {
                 service,
@@ -262,7 +273,7 @@ impl Model {
                         continue;
                     }
                     let before = self.overrides.remove(&place).unwrap_or_default().0;
-                    let mut after = before.patched(&patch);
+                    let mut after = before.with_patch(&patch);
                     let is_disabled = self.instances.get(&place).is_some_and(|it| !it.instance.enabled);
                     if (before.enabled, after.enabled, is_disabled) == (Some(false), Some(true), false) {
                         after.enabled = None;
@@ -283,7 +294,7 @@ impl Model {
                     if let Some((set, at)) = awaiting {
                         (set.awaits_instances, *at) = (false, index);
                     } else if untouched && !self.has_instances(&service) {
-                        self.forget(&service);
+                        self.remove_service_settings(&service);
                         changed += 1;
                     }
                 }
@@ -305,30 +316,30 @@ impl Model {
     }
 
     /// Returns the rows in the order in which the state reports them.
-    fn rows(&self) -> Vec<Replicated> {
+    fn rows(&self) -> Vec<ReplicatedNamingValue> {
         let mut rows = Vec::new();
         for (service, (set, _)) in &self.services {
-            rows.push(Replicated::Service {
+            rows.push(ReplicatedNamingValue::Service {
                 service: service.clone(),
                 set: Some(set.clone()),
             });
         }
         for ((service, cluster), set) in &self.clusters {
-            rows.push(Replicated::Cluster {
+            rows.push(ReplicatedNamingValue::Cluster {
                 service: service.clone(),
                 cluster: cluster.clone(),
                 set: Some(set.clone()),
             });
         }
         for ((service, endpoint), (set, _)) in &self.overrides {
-            rows.push(Replicated::Override {
+            rows.push(ReplicatedNamingValue::Override {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
                 set: Some(set.clone()),
             });
         }
         for ((service, endpoint), set) in &self.instances {
-            rows.push(Replicated::Instance {
+            rows.push(ReplicatedNamingValue::Instance {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
                 set: Some(set.clone()),
@@ -338,10 +349,10 @@ impl Model {
     }
 }
 
-fn rows(node: &Node) -> Vec<Replicated> {
+fn rows(node: &Node) -> Vec<ReplicatedNamingValue> {
     let mut rows = Vec::new();
     let index = node.reader().for_each_naming_item(|row| rows.push(row));
-    assert_eq!(index.expect("reads"), node.reader().applied());
+    assert_eq!(index.expect("reads"), node.reader().applied_index());
     rows
 }
 
@@ -358,7 +369,7 @@ fn apply_events(registry: &mut Registry, events: &[Event]) {
 }
 
 /// What clients see, without the timestamps.
-fn client_views(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::naming::Overlay)> {
+fn client_views(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::naming::OperatorSettings)> {
     let all = Filter {
         with_disabled: true,
         ..Filter::default()
@@ -367,7 +378,7 @@ fn client_views(registry: &Registry) -> BTreeMap<ServiceKey, (View, crate::namin
     let mut seen: BTreeMap<_, _> = known
         .map(|service| {
             let view = registry.view(&service, &all).expect("known");
-            let overlay = registry.overlay(&service).expect("known").clone();
+            let overlay = registry.operator_settings(&service).expect("known").clone();
             let plain = View {
                 stamp: Default::default(),
                 ..view
@@ -389,8 +400,8 @@ fn random_commands_match_model_and_registry() {
         let mut following = registry();
         for round in 0..30 {
             let (mut entries, mut expected) = (Vec::new(), Vec::new());
-            for _ in 0..1 + random.below(20) {
-                let command = command(&mut random, log.last_index());
+            for _ in 0..1 + random.random_index(20) {
+                let command = random_naming_command(&mut random, log.last_index());
                 let command = with_random_expiry(command, &mut random);
                 let entry = log.command(command.clone());
                 expected.push(model.apply(command, entry.index()));
@@ -400,7 +411,7 @@ fn random_commands_match_model_and_registry() {
             let outcomes: Vec<_> = done.applied.iter().map(|applied| applied.outcome).collect();
             assert_eq!(outcomes, expected, "seed {seed} round {round}");
             assert_eq!(rows(&node), model.rows(), "seed {seed} round {round}");
-            compare_points(&node, &model, seed);
+            assert_lookups_match_model(&node, &model, seed);
             apply_events(&mut following, &done.events);
             let mut loaded = registry();
             loaded.replace_replicated(0, rows(&node));
@@ -415,14 +426,14 @@ fn random_commands_match_model_and_registry() {
         // A registry loaded from an earlier state catches up with the current one.
         let mut older = registry();
         let (mut other, mut other_log) = Node::with_session();
-        workload::run(&mut other, &mut other_log, seed, 100);
+        workload::apply_random_commands(&mut other, &mut other_log, seed, 100);
         older.replace_replicated(0, rows(&other));
         older.replace_replicated(1, rows(&node));
         assert_eq!(client_views(&older), client_views(&following), "seed {seed}");
     }
 }
 
-fn compare_points(node: &Node, model: &Model, seed: u64) {
+fn assert_lookups_match_model(node: &Node, model: &Model, seed: u64) {
     let reader = node.reader();
     let services = model.services.iter();
     let services: Vec<_> = services
@@ -466,7 +477,7 @@ fn events_are_emitted_once_per_change_in_log_order() {
     let put = |healthy| {
         Command::Naming(NamingCommand::InstancePut {
             service: service("s"),
-            endpoint: at(1),
+            endpoint: endpoint_with_port(1),
             persistent: persistent(healthy),
         })
     };
@@ -474,23 +485,23 @@ fn events_are_emitted_once_per_change_in_log_order() {
         log.command(put(true)),
         log.command(put(true)),
         log.command(Command::Naming(NamingCommand::Health(vec![
-            (service("s"), at(1), false),
-            (service("s"), at(2), false),
+            (service("s"), endpoint_with_port(1), false),
+            (service("s"), endpoint_with_port(2), false),
         ]))),
         log.command(Command::Naming(NamingCommand::InstanceRemove {
             service: service("s"),
-            endpoint: at(1),
+            endpoint: endpoint_with_port(1),
         })),
         log.command(Command::Naming(NamingCommand::InstanceRemove {
             service: service("s"),
-            endpoint: at(1),
+            endpoint: endpoint_with_port(1),
         })),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
     let event = |entry: usize, set| Event::NamingChanged {
-        change: Replicated::Instance {
+        change: ReplicatedNamingValue::Instance {
             service: service("s"),
-            endpoint: at(1),
+            endpoint: endpoint_with_port(1),
             set,
         },
         index: entries[entry].index(),
@@ -503,7 +514,8 @@ fn events_are_emitted_once_per_change_in_log_order() {
             event(3, None)
         ]
     );
-    let outcomes = |applied: Vec<Applied>| applied.into_iter().map(|one| one.outcome).collect::<Vec<_>>();
+    let outcomes =
+        |applied: Vec<AppliedCommand>| applied.into_iter().map(|one| one.outcome).collect::<Vec<_>>();
     assert_eq!(
         outcomes(done.applied),
         [
@@ -523,7 +535,7 @@ fn sweep_keeps_concurrently_changed_service() {
         service: service("s"),
         set: ServiceMetadata::default(),
     });
-    assert_eq!(run(&mut node, &mut log, create), Outcome::NamingDone);
+    assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
     let (_, looked) = node
         .reader()
         .naming_service(&service("s"))
@@ -541,16 +553,22 @@ fn sweep_keeps_concurrently_changed_service() {
         },
         ephemeral: false,
     });
-    assert_eq!(run(&mut node, &mut log, cluster), Outcome::NamingDone);
+    assert_eq!(run_command(&mut node, &mut log, cluster), Outcome::NamingDone);
     let sweep = |index| {
         Command::Naming(NamingCommand::Sweep {
             services: vec![(service("s"), index)],
             overrides: vec![],
         })
     };
-    assert_eq!(run(&mut node, &mut log, sweep(looked)), Outcome::NamingChanged(0));
+    assert_eq!(
+        run_command(&mut node, &mut log, sweep(looked)),
+        Outcome::NamingChanged(0)
+    );
     let now = log.last_index();
-    assert_eq!(run(&mut node, &mut log, sweep(now)), Outcome::NamingChanged(1));
+    assert_eq!(
+        run_command(&mut node, &mut log, sweep(now)),
+        Outcome::NamingChanged(1)
+    );
     assert_eq!(rows(&node), [], "its cluster is gone with it");
 }
 
@@ -569,12 +587,16 @@ fn override_size_is_bounded_and_patch_is_atomic() {
         })
     };
     assert_eq!(
-        run(&mut node, &mut log, patch("a", vec![at(1)])),
+        run_command(&mut node, &mut log, patch("a", vec![endpoint_with_port(1)])),
         Outcome::NamingDone
     );
     let before = rows(&node);
     assert_eq!(
-        run(&mut node, &mut log, patch("b", vec![at(2), at(1)])),
+        run_command(
+            &mut node,
+            &mut log,
+            patch("b", vec![endpoint_with_port(2), endpoint_with_port(1)])
+        ),
         Outcome::NamingRefused(ServiceRejection::TooLarge)
     );
     assert_eq!(rows(&node), before);
@@ -587,7 +609,7 @@ fn deleted_namespace_keeps_services() {
         service: service("s"),
         set: ServiceMetadata::default(),
     });
-    assert_eq!(run(&mut node, &mut log, create), Outcome::NamingDone);
+    assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
     let wanted = crate::namespace::NamespaceData {
         id: NamespaceId::new("dev"),
         name: "Dev".into(),
@@ -595,9 +617,9 @@ fn deleted_namespace_keeps_services() {
         now_ms: 1,
     };
     let create = Command::NamespaceCreate(wanted);
-    assert_eq!(run(&mut node, &mut log, create), Outcome::NamespaceDone);
+    assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamespaceDone);
     let delete = Command::NamespaceDelete(NamespaceId::new("dev"));
-    assert_eq!(run(&mut node, &mut log, delete), Outcome::NamespaceDone);
+    assert_eq!(run_command(&mut node, &mut log, delete), Outcome::NamespaceDone);
     assert_eq!(rows(&node).len(), 1);
 }
 
@@ -606,7 +628,7 @@ fn deleted_namespace_keeps_services() {
 fn corrupted_row_is_reported_and_stops_apply() {
     use crate::state::rows::naming as tables;
     let (mut node, mut log) = Node::with_session();
-    let key = tables::endpoint_key(&service("s"), &at(1));
+    let key = tables::endpoint_key(&service("s"), &endpoint_with_port(1));
     let noop = log.entry(raft::EntryKind::Noop, bytes::Bytes::new());
     let mut batch = node.state().tables().batch();
     batch.put(tables::INSTANCES, &key, &b"\xff\xff"[..]);
@@ -615,7 +637,7 @@ fn corrupted_row_is_reported_and_stops_apply() {
     node.state_mut().reload().expect("nobody needs the row yet");
     let reader = node.reader();
     assert!(matches!(
-        reader.naming_instance(&service("s"), &at(1)),
+        reader.naming_instance(&service("s"), &endpoint_with_port(1)),
         Err(ReadError::Row(_))
     ));
     let read = reader.for_each_naming_item(drop);
@@ -623,7 +645,7 @@ fn corrupted_row_is_reported_and_stops_apply() {
     assert!(error.contains("naming instances"), "{error}");
     let put = log.command(Command::Naming(NamingCommand::InstanceRemove {
         service: service("s"),
-        endpoint: at(1),
+        endpoint: endpoint_with_port(1),
     }));
     let before = node.rows();
     let fault = node

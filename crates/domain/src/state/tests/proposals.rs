@@ -2,10 +2,10 @@
 
 use raft::EntryKind;
 
-use super::run;
+use super::run_command;
 use super::support::{Log, Node, authorship, key};
-use crate::access::{Account, Actions, Edit as AccessEdit, PasswordHash};
-use crate::config::batch::{Expected, Step};
+use crate::access::{Account, Actions, DirectoryEdit as AccessEdit, PasswordHash};
+use crate::config::batch::{Step, StepPrecondition};
 use crate::config::{ConfigId, Publish, Removal, VersionSelector};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
@@ -14,14 +14,14 @@ use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Outcome, Prop
 /// Users with the role `dev`, which may write everything in the default namespace. `eve` may act in emergencies.
 const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 
-pub(super) fn run_as(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
+pub(super) fn run_as_author(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
     log.session.counter += 1;
     let payload = command.encode_with_author(Some(author), log.session, log.low_watermark);
     let entry = log.entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
-pub(super) fn person(name: &str) -> Author {
+pub(super) fn user_author(name: &str) -> Author {
     Author {
         now_ms: 9,
         user: name.to_owned(),
@@ -30,13 +30,19 @@ pub(super) fn person(name: &str) -> Author {
     }
 }
 
-pub(super) fn access(node: &mut Node, log: &mut Log, edit: AccessEdit) {
-    let outcome = run(node, log, Command::Access(Box::new(edit)));
+pub(super) fn run_access_edit(node: &mut Node, log: &mut Log, edit: AccessEdit) {
+    let outcome = run_command(node, log, Command::Access(Box::new(edit)));
     assert_eq!(outcome, Outcome::AccessDone);
 }
 
-pub(super) fn edit(node: &mut Node, log: &mut Log, author: &Author, edit: Edit, steps: Vec<Step>) -> Outcome {
-    run_as(
+pub(super) fn run_proposal_edit(
+    node: &mut Node,
+    log: &mut Log,
+    author: &Author,
+    edit: Edit,
+    steps: Vec<Step>,
+) -> Outcome {
+    run_as_author(
         node,
         log,
         author,
@@ -62,10 +68,10 @@ pub(super) fn node_with_rule() -> (Node, Log) {
 pub(super) fn node_with_rule_at_level(level: u32) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
     let (one, two) = (&mut node, &mut log);
-    let _raised = run(one, two, Command::RaiseFeatureLevel(level));
+    let _raised = run_command(one, two, Command::RaiseFeatureLevel(level));
     for user in USERS {
-        let password = PasswordHash::stored("$2a$10$secret");
-        access(
+        let password = PasswordHash::from_stored_hash("$2a$10$secret");
+        run_access_edit(
             one,
             two,
             AccessEdit::CreateUser {
@@ -73,7 +79,7 @@ pub(super) fn node_with_rule_at_level(level: u32) -> (Node, Log) {
                 password,
             },
         );
-        access(
+        run_access_edit(
             one,
             two,
             AccessEdit::Bind {
@@ -82,7 +88,7 @@ pub(super) fn node_with_rule_at_level(level: u32) -> (Node, Log) {
             },
         );
     }
-    access(
+    run_access_edit(
         one,
         two,
         AccessEdit::Bind {
@@ -96,9 +102,15 @@ pub(super) fn node_with_rule_at_level(level: u32) -> (Node, Log) {
         actions: Actions::parse("rw").expect("actions"),
         is_mapped: false,
     };
-    access(one, two, grant);
-    let _first = run(one, two, Command::ConfigPut(Box::new(publish("one"))));
-    let set = edit(one, two, &person("ann"), Edit::SetRules(rules(1)), Vec::new());
+    run_access_edit(one, two, grant);
+    let _first = run_command(one, two, Command::ConfigPut(Box::new(publish("one"))));
+    let set = run_proposal_edit(
+        one,
+        two,
+        &user_author("ann"),
+        Edit::SetRules(rules(1)),
+        Vec::new(),
+    );
     assert_eq!(set, Outcome::ProposalDone(0));
     (node, log)
 }
@@ -146,7 +158,7 @@ fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
         ),
         (
             "batch",
-            Command::ConfigBatch(vec![Step::publish(publish("x"), Expected::Anything)]),
+            Command::ConfigBatch(vec![Step::publish(publish("x"), StepPrecondition::Anything)]),
         ),
         (
             "delete the namespace",
@@ -169,26 +181,26 @@ fn only_emergency_bypasses_rule() {
     };
     let authors = [
         Author::default(),
-        person("ann"),
-        emergency(person("ann")),
-        person("eve"),
+        user_author("ann"),
+        emergency(user_author("ann")),
+        user_author("eve"),
         program.clone(),
         emergency(program),
     ];
     for (way, command) in protected_commands(&node) {
         for author in &authors {
-            let outcome = run_as(&mut node, &mut log, author, &command);
+            let outcome = run_as_author(&mut node, &mut log, author, &command);
             assert_eq!(outcome, Outcome::ApprovalMissing, "{way} by {author:?}");
         }
         assert_eq!(
-            run(&mut node, &mut log, command),
+            run_command(&mut node, &mut log, command),
             Outcome::ApprovalMissing,
             "{way}"
         );
     }
     assert_eq!(current_content(&node), "one");
     let put = Command::ConfigPut(Box::new(publish("two")));
-    let outcome = run_as(&mut node, &mut log, &emergency(person("eve")), &put);
+    let outcome = run_as_author(&mut node, &mut log, &emergency(user_author("eve")), &put);
     assert!(matches!(outcome, Outcome::ConfigUpdated(_)), "{outcome:?}");
     assert_eq!(current_content(&node), "two");
 }
@@ -196,7 +208,7 @@ fn only_emergency_bypasses_rule() {
 pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {
     let step = Step::publish(
         publish(content),
-        Expected::Content(Md5::of(current_content(node).as_bytes())),
+        StepPrecondition::Content(Md5::of(current_content(node).as_bytes())),
     );
     let open = Edit::Open {
         subject: None,
@@ -204,7 +216,7 @@ pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, conten
         rules: None,
         time: None,
     };
-    match edit(node, log, &person(author), open, vec![step]) {
+    match run_proposal_edit(node, log, &user_author(author), open, vec![step]) {
         Outcome::ProposalDone(id) => id,
         other => panic!("{other:?}"),
     }
@@ -224,11 +236,11 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     let approve = || Edit::Approve { id, revision: id };
     let refused = Outcome::ProposalRefused;
     assert_eq!(
-        edit(one, two, &person("ann"), publish(false), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(false), vec![]),
         refused(ProposalError::NotApproved)
     );
     assert_eq!(
-        edit(one, two, &person("ann"), approve(), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), approve(), vec![]),
         refused(ProposalError::Own)
     );
     let program = Author {
@@ -236,35 +248,35 @@ fn proposal_is_published_once_after_approval_by_another_user() {
         ..Author::default()
     };
     assert_eq!(
-        edit(one, two, &program, approve(), vec![]),
+        run_proposal_edit(one, two, &program, approve(), vec![]),
         refused(ProposalError::NoPerson)
     );
     let password = AccessEdit::SetPassword {
         user: "cat".into(),
-        password: PasswordHash::stored("$2a$10$other"),
+        password: PasswordHash::from_stored_hash("$2a$10$other"),
         keep_tokens: true,
     };
-    access(one, two, password);
+    run_access_edit(one, two, password);
     assert_eq!(
-        edit(one, two, &person("cat"), approve(), vec![]),
+        run_proposal_edit(one, two, &user_author("cat"), approve(), vec![]),
         refused(ProposalError::TooNew)
     );
     assert_eq!(
-        edit(one, two, &person("bob"), approve(), vec![]),
+        run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
         Outcome::ProposalDone(id)
     );
     assert_eq!(
-        edit(one, two, &Author::default(), publish(true), vec![]),
+        run_proposal_edit(one, two, &Author::default(), publish(true), vec![]),
         refused(ProposalError::Superseded),
         "it has no time"
     );
     assert_eq!(
-        edit(one, two, &person("ann"), publish(false), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(false), vec![]),
         Outcome::ProposalDone(id)
     );
     assert_eq!(current_content(one), "two");
     assert_eq!(
-        edit(one, two, &person("ann"), publish(false), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(false), vec![]),
         refused(ProposalError::Ended)
     );
 }
@@ -280,7 +292,7 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
     for id in [first, second] {
         let approve = Edit::Approve { id, revision: id };
         assert_eq!(
-            edit(one, two, &person("bob"), approve, vec![]),
+            run_proposal_edit(one, two, &user_author("bob"), approve, vec![]),
             Outcome::ProposalDone(id)
         );
     }
@@ -291,12 +303,12 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
         only_removes: false,
     };
     assert_eq!(
-        edit(one, two, &person("ann"), publish(first, first), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(first, first), vec![]),
         Outcome::ProposalDone(first)
     );
-    let outdated = edit(one, two, &person("ann"), publish(second, second), vec![]);
+    let outdated = run_proposal_edit(one, two, &user_author("ann"), publish(second, second), vec![]);
     assert!(matches!(outdated, Outcome::BatchRefused { .. }), "{outdated:?}");
-    let step = Step::publish(self::publish("three"), Expected::Content(Md5::of(b"two")));
+    let step = Step::publish(self::publish("three"), StepPrecondition::Content(Md5::of(b"two")));
     let revise = Edit::Revise {
         id: second,
         revision: second,
@@ -304,13 +316,13 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
         time: None,
     };
     assert_eq!(
-        edit(one, two, &person("ann"), revise, vec![step]),
+        run_proposal_edit(one, two, &user_author("ann"), revise, vec![step]),
         Outcome::ProposalDone(second)
     );
-    let superseded = edit(one, two, &person("ann"), publish(second, second), vec![]);
+    let superseded = run_proposal_edit(one, two, &user_author("ann"), publish(second, second), vec![]);
     assert_eq!(superseded, Outcome::ProposalRefused(ProposalError::Superseded));
     let revision = one.reader().proposals().expect("reads")[1].revision;
-    let missing = edit(one, two, &person("ann"), publish(second, revision), vec![]);
+    let missing = run_proposal_edit(one, two, &user_author("ann"), publish(second, revision), vec![]);
     assert_eq!(missing, Outcome::ProposalRefused(ProposalError::NotApproved));
     assert_eq!(current_content(one), "two");
 }
@@ -323,11 +335,11 @@ fn approver_needs_write_permission_and_preexisting_account() {
         role: "dev".into(),
         user: "bob".into(),
     };
-    access(one, two, unbind);
+    run_access_edit(one, two, unbind);
     let id = open_proposal(one, two, "ann", "two");
     let approve = || Edit::Approve { id, revision: id };
     assert_eq!(
-        edit(one, two, &person("bob"), approve(), vec![]),
+        run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
         Outcome::ProposalRefused(ProposalError::NoRight)
     );
     // Ann also has an external account. It gets linked to a user who could approve.
@@ -339,13 +351,13 @@ fn approver_needs_write_permission_and_preexisting_account() {
             name: "ann".into(),
         },
     };
-    access(one, two, link);
+    run_access_edit(one, two, link);
     assert_eq!(
-        edit(one, two, &person("cat"), approve(), vec![]),
+        run_proposal_edit(one, two, &user_author("cat"), approve(), vec![]),
         Outcome::ProposalRefused(ProposalError::TooNew)
     );
     assert_eq!(
-        edit(one, two, &person("nobody"), approve(), vec![]),
+        run_proposal_edit(one, two, &user_author("nobody"), approve(), vec![]),
         Outcome::ProposalRefused(ProposalError::NoPerson)
     );
 }
@@ -365,10 +377,10 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
         time,
     };
     assert_eq!(
-        edit(one, two, &person("cat"), schedule, vec![]),
+        run_proposal_edit(one, two, &user_author("cat"), schedule, vec![]),
         Outcome::ProposalDone(id)
     );
-    assert_eq!(one.reader().next_due_ms(), Some(50));
+    assert_eq!(one.reader().next_scheduled_time_ms(), Some(50));
     let revision = one.reader().proposals().expect("reads")[0].revision;
     let publish = || Edit::Publish {
         id,
@@ -378,12 +390,12 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
     };
     let server = Author::default();
     assert_eq!(
-        edit(one, two, &server, publish(), vec![]),
+        run_proposal_edit(one, two, &server, publish(), vec![]),
         Outcome::ProposalRefused(ProposalError::NotApproved)
     );
     let approve = Edit::Approve { id, revision };
     assert_eq!(
-        edit(one, two, &person("bob"), approve, vec![]),
+        run_proposal_edit(one, two, &user_author("bob"), approve, vec![]),
         Outcome::ProposalDone(id)
     );
     let role = |there: bool| {
@@ -394,19 +406,19 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
             AccessEdit::Unbind { role, user }
         }
     };
-    access(one, two, role(false));
+    run_access_edit(one, two, role(false));
     assert_eq!(
-        edit(one, two, &server, publish(), vec![]),
+        run_proposal_edit(one, two, &server, publish(), vec![]),
         Outcome::ProposalRefused(ProposalError::NotAllowed)
     );
-    access(one, two, role(true));
+    run_access_edit(one, two, role(true));
     assert_eq!(
-        edit(one, two, &server, publish(), vec![]),
+        run_proposal_edit(one, two, &server, publish(), vec![]),
         Outcome::ProposalDone(id)
     );
     assert_eq!(current_content(one), "two");
-    assert_eq!(one.reader().next_due_ms(), None);
-    let refused = edit(one, two, &server, publish(), vec![]);
+    assert_eq!(one.reader().next_scheduled_time_ms(), None);
+    let refused = run_proposal_edit(one, two, &server, publish(), vec![]);
     assert_eq!(refused, Outcome::ProposalRefused(ProposalError::Ended));
 }
 
@@ -416,7 +428,7 @@ fn approved_proposal_relaxes_rule() {
     let (one, two) = (&mut node, &mut log);
     for user in ["ann", "bob"] {
         let role = "ROLE_ADMIN".into();
-        access(
+        run_access_edit(
             one,
             two,
             AccessEdit::Bind {
@@ -431,7 +443,7 @@ fn approved_proposal_relaxes_rule() {
         rules: Some(rules(0)),
         time: None,
     };
-    let Outcome::ProposalDone(id) = edit(one, two, &person("ann"), open, vec![]) else {
+    let Outcome::ProposalDone(id) = run_proposal_edit(one, two, &user_author("ann"), open, vec![]) else {
         panic!("not opened");
     };
     let publish = || Edit::Publish {
@@ -441,27 +453,29 @@ fn approved_proposal_relaxes_rule() {
         only_removes: false,
     };
     assert_eq!(
-        edit(one, two, &person("ann"), publish(), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(), vec![]),
         Outcome::ProposalRefused(ProposalError::NotApproved)
     );
     let approve = Edit::Approve { id, revision: id };
     assert_eq!(
-        edit(one, two, &person("bob"), approve, vec![]),
+        run_proposal_edit(one, two, &user_author("bob"), approve, vec![]),
         Outcome::ProposalDone(id)
     );
     assert_eq!(
-        edit(one, two, &person("ann"), publish(), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(), vec![]),
         Outcome::ProposalDone(id)
     );
     assert!(!one.reader().has_approval_rules());
 }
 
 /// Returns the approval counts that the console shows for a proposal: required and received.
-pub(super) fn approvals_of(node: &Node, id: u64) -> (u32, u32) {
+pub(super) fn approval_counts(node: &Node, id: u64) -> (u32, u32) {
     let reader = node.reader();
     let proposal = reader.proposal(id).expect("reads").expect("a proposal");
-    let Approvals { needed, given } =
-        proposal.approvals_at(&reader.approval_rules(), reader.people(&reader.access(), 9));
+    let Approvals { needed, given } = proposal.current_approvals(
+        &reader.approval_rules(),
+        reader.approval_context(&reader.access_directory(), 9),
+    );
     (needed, given)
 }
 
@@ -482,12 +496,13 @@ fn displayed_approvals_match_publish_requirements() {
         rules: Some(rules(2)),
         time: None,
     };
-    let Outcome::ProposalDone(stricter) = edit(one, two, &person("ann"), open, vec![]) else {
+    let Outcome::ProposalDone(stricter) = run_proposal_edit(one, two, &user_author("ann"), open, vec![])
+    else {
         panic!("it is not opened");
     };
-    assert_eq!(approvals_of(one, stricter), (0, 0));
+    assert_eq!(approval_counts(one, stricter), (0, 0));
     assert_eq!(
-        edit(one, two, &person("ann"), publish(stricter), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(stricter), vec![]),
         Outcome::ProposalDone(stricter)
     );
 
@@ -495,19 +510,19 @@ fn displayed_approvals_match_publish_requirements() {
     for (user, given) in [("bob", 1), ("cat", 2)] {
         let approve = Edit::Approve { id, revision: id };
         assert_eq!(
-            edit(one, two, &person(user), approve, vec![]),
+            run_proposal_edit(one, two, &user_author(user), approve, vec![]),
             Outcome::ProposalDone(id)
         );
-        assert_eq!(approvals_of(one, id), (2, given));
+        assert_eq!(approval_counts(one, id), (2, given));
     }
     let unbind = AccessEdit::Unbind {
         role: "dev".into(),
         user: "cat".into(),
     };
-    access(one, two, unbind);
-    assert_eq!(approvals_of(one, id), (2, 1));
+    run_access_edit(one, two, unbind);
+    assert_eq!(approval_counts(one, id), (2, 1));
     assert_eq!(
-        edit(one, two, &person("ann"), publish(id), vec![]),
+        run_proposal_edit(one, two, &user_author("ann"), publish(id), vec![]),
         Outcome::ProposalRefused(ProposalError::NotApproved)
     );
 }

@@ -3,14 +3,14 @@
 use bytes::Bytes;
 
 use super::proposals::{
-    access, approvals_of, current_content, edit, node_with_rule, node_with_rule_at_level, open_proposal,
-    person, publish, rules, run_as,
+    approval_counts, current_content, node_with_rule, node_with_rule_at_level, open_proposal, publish, rules,
+    run_access_edit, run_as_author, run_proposal_edit, user_author,
 };
-use super::run;
+use super::run_command;
 use super::support::{Log, Node, authorship, key};
-use crate::access::{Account, Edit as AccessEdit, ExternalLogin, ExternalUser, PasswordHash};
-use crate::ai::resource::{Content, Key, Kind, Put, Resource};
-use crate::config::batch::{Expected, Step};
+use crate::access::{Account, DirectoryEdit as AccessEdit, ExternalLogin, ExternalUser, PasswordHash};
+use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
+use crate::config::batch::{Step, StepPrecondition};
 use crate::config::{Publish, Removal};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::review::ProposalView;
@@ -21,32 +21,32 @@ struct Cluster(Node, Log);
 
 impl Cluster {
     /// Creates a cluster at this feature level in which changes of the config `a` need one approval.
-    fn at(level: u32) -> Cluster {
+    fn with_feature_level(level: u32) -> Cluster {
         let (node, log) = node_with_rule_at_level(level);
         Cluster(node, log)
     }
 
     fn run_edit(&mut self, author: &Author, change: Edit) -> Outcome {
-        edit(&mut self.0, &mut self.1, author, change, Vec::new())
+        run_proposal_edit(&mut self.0, &mut self.1, author, change, Vec::new())
     }
 
     fn run_edit_ok(&mut self, user: &str, change: Edit) {
-        let outcome = self.run_edit(&person(user), change);
+        let outcome = self.run_edit(&user_author(user), change);
         assert!(matches!(outcome, Outcome::ProposalDone(_)), "{outcome:?}");
     }
 
-    fn access(&mut self, change: AccessEdit) {
-        access(&mut self.0, &mut self.1, change);
+    fn run_access_edit(&mut self, change: AccessEdit) {
+        run_access_edit(&mut self.0, &mut self.1, change);
     }
 
     fn recreate_user(&mut self, user: &str) {
-        self.access(AccessEdit::DeleteUser(user.into()));
-        let password = PasswordHash::stored("$2a$10$new");
-        self.access(AccessEdit::CreateUser {
+        self.run_access_edit(AccessEdit::DeleteUser(user.into()));
+        let password = PasswordHash::from_stored_hash("$2a$10$new");
+        self.run_access_edit(AccessEdit::CreateUser {
             user: user.into(),
             password,
         });
-        self.access(AccessEdit::Bind {
+        self.run_access_edit(AccessEdit::Bind {
             role: "dev".into(),
             user: user.into(),
         });
@@ -54,8 +54,14 @@ impl Cluster {
 
     /// Proposes a change to the initial content of `a`, approved by bob.
     fn approved_proposal(&mut self, author: &str, publish: Publish, at_ms: Option<i64>) -> u64 {
-        let step = Step::publish(publish, Expected::Content(Md5::of(b"one")));
-        let outcome = edit(&mut self.0, &mut self.1, &person(author), open(at_ms), vec![step]);
+        let step = Step::publish(publish, StepPrecondition::Content(Md5::of(b"one")));
+        let outcome = run_proposal_edit(
+            &mut self.0,
+            &mut self.1,
+            &user_author(author),
+            open_proposal_edit(at_ms),
+            vec![step],
+        );
         let Outcome::ProposalDone(id) = outcome else {
             panic!("{outcome:?}")
         };
@@ -63,7 +69,7 @@ impl Cluster {
         id
     }
 
-    fn publish_at(&mut self, id: u64, now_ms: i64) -> Outcome {
+    fn publish_at_time(&mut self, id: u64, now_ms: i64) -> Outcome {
         self.run_edit(
             &Author {
                 now_ms,
@@ -88,7 +94,7 @@ impl Cluster {
     }
 }
 
-fn open(at_ms: Option<i64>) -> Edit {
+fn open_proposal_edit(at_ms: Option<i64>) -> Edit {
     Edit::Open {
         subject: None,
         reason: "why".to_owned(),
@@ -109,45 +115,45 @@ fn publish_edit(id: u64, is_due: bool) -> Edit {
     }
 }
 
-fn emergency() -> Author {
+fn emergency_author() -> Author {
     Author {
         emergency: "fire".to_owned(),
-        ..person("eve")
+        ..user_author("eve")
     }
 }
 
 #[test]
 fn recreated_account_inherits_nothing() {
     for (level, counts) in [(3, (1, 1)), (4, (2, 0))] {
-        let mut cluster = Cluster::at(level);
+        let mut cluster = Cluster::with_feature_level(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         cluster.recreate_user("ann");
         cluster.recreate_user("bob");
-        assert_eq!(approvals_of(&cluster.0, id), counts);
+        assert_eq!(approval_counts(&cluster.0, id), counts);
         // The same applies to this proposal once the level is raised.
-        let _raised = run(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
-        assert_eq!(approvals_of(&cluster.0, id), (2, 0));
+        let _raised = run_command(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
+        assert_eq!(approval_counts(&cluster.0, id), (2, 0));
         let reader = cluster.0.reader();
         assert!(
             !cluster
                 .proposal_view(id)
                 .proposal
-                .is_opened_by("ann", reader.people(&reader.access(), 9))
+                .is_author("ann", reader.approval_context(&reader.access_directory(), 9))
         );
     }
-    let mut cluster = Cluster::at(4);
+    let mut cluster = Cluster::with_feature_level(4);
     let id = cluster.approved_proposal("ann", publish("two"), Some(50));
     cluster.run_edit_ok("cat", Edit::Approve { id, revision: id });
     cluster.recreate_user("ann");
     assert_eq!(
-        cluster.publish_at(id, 50),
+        cluster.publish_at_time(id, 50),
         Outcome::ProposalRefused(ProposalError::NotAllowed)
     );
 }
 
 #[test]
 fn level_3_proposal_has_no_new_fields_and_publishes_after_upgrade() {
-    let mut cluster = Cluster::at(3);
+    let mut cluster = Cluster::with_feature_level(3);
     let id = cluster.approved_proposal("ann", publish("two"), Some(50));
     let row = serde_json::to_string(&cluster.proposal_view(id).proposal).expect("JSON");
     for field in [
@@ -160,22 +166,22 @@ fn level_3_proposal_has_no_new_fields_and_publishes_after_upgrade() {
     ] {
         assert!(!row.contains(field), "{field} in {row}");
     }
-    let _raised = run(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
-    assert_eq!(cluster.publish_at(id, 50), Outcome::ProposalDone(id));
+    let _raised = run_command(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
+    assert_eq!(cluster.publish_at_time(id, 50), Outcome::ProposalDone(id));
     assert_eq!(current_content(&cluster.0), "two");
 }
 
 #[test]
 fn ended_proposal_keeps_contents_until_dropped() {
     for (level, kept) in [(3, 0), (4, 1)] {
-        let mut cluster = Cluster::at(level);
+        let mut cluster = Cluster::with_feature_level(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         cluster.run_edit_ok("ann", publish_edit(id, false));
         let review = |cluster: &Cluster| {
             cluster
                 .0
                 .reader()
-                .review(&cluster.proposal_view(id).proposal)
+                .review_contents(&cluster.proposal_view(id).proposal)
                 .expect("reads")
         };
         assert_eq!(review(&cluster).len(), kept);
@@ -207,20 +213,20 @@ fn ended_proposal_keeps_contents_until_dropped() {
 #[test]
 fn attributes_are_protected_like_content() {
     for (level, is_guarded) in [(3, false), (4, true)] {
-        let mut cluster = Cluster::at(level);
+        let mut cluster = Cluster::with_feature_level(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         let described = Publish {
             description: Some("ask the shop".to_owned()),
             ..publish("one")
         };
-        let _put = run_as(
+        let _put = run_as_author(
             &mut cluster.0,
             &mut cluster.1,
-            &emergency(),
+            &emergency_author(),
             &Command::ConfigPut(Box::new(described)),
         );
         assert_eq!(cluster.proposal_view(id).is_outdated, is_guarded);
-        let outcome = cluster.run_edit(&person("ann"), publish_edit(id, false));
+        let outcome = cluster.run_edit(&user_author("ann"), publish_edit(id, false));
         assert_eq!(
             matches!(outcome, Outcome::BatchRefused { .. }),
             is_guarded,
@@ -232,12 +238,18 @@ fn attributes_are_protected_like_content() {
 #[test]
 fn author_is_limited_to_50_open_proposals() {
     for (level, is_limited) in [(3, false), (4, true)] {
-        let Cluster(mut node, mut log) = Cluster::at(level);
+        let Cluster(mut node, mut log) = Cluster::with_feature_level(level);
         let ids: Vec<_> = (0..50)
             .map(|_| open_proposal(&mut node, &mut log, "ann", "two"))
             .collect();
-        let step = Step::publish(publish("two"), Expected::Anything);
-        let outcome = edit(&mut node, &mut log, &person("ann"), open(None), vec![step]);
+        let step = Step::publish(publish("two"), StepPrecondition::Anything);
+        let outcome = run_proposal_edit(
+            &mut node,
+            &mut log,
+            &user_author("ann"),
+            open_proposal_edit(None),
+            vec![step],
+        );
         assert_eq!(
             outcome == Outcome::ProposalRefused(ProposalError::TooManyOwn),
             is_limited
@@ -247,7 +259,7 @@ fn author_is_limited_to_50_open_proposals() {
             id: ids[0],
             revision: ids[0],
         };
-        let closed = edit(&mut node, &mut log, &Author::default(), close, Vec::new());
+        let closed = run_proposal_edit(&mut node, &mut log, &Author::default(), close, Vec::new());
         assert_eq!(closed == Outcome::ProposalDone(ids[0]), level == 4);
         open_proposal(&mut node, &mut log, "ann", "two");
     }
@@ -255,7 +267,7 @@ fn author_is_limited_to_50_open_proposals() {
 
 #[test]
 fn scheduled_changes_chain_regardless_of_creation_order() {
-    let mut cluster = Cluster::at(4);
+    let mut cluster = Cluster::with_feature_level(4);
     let described = Publish {
         description: Some("sale".to_owned()),
         ..publish("at 20")
@@ -270,24 +282,24 @@ fn scheduled_changes_chain_regardless_of_creation_order() {
     );
     for (id, at_ms) in [(first, 10), (second, 20), (last, 30)] {
         assert!(!cluster.proposal_view(last).is_outdated);
-        assert_eq!(cluster.publish_at(id, at_ms), Outcome::ProposalDone(id));
+        assert_eq!(cluster.publish_at_time(id, at_ms), Outcome::ProposalDone(id));
         assert_eq!(current_content(&cluster.0), format!("at {at_ms}"));
     }
 }
 
 #[test]
 fn later_schedule_does_not_publish_withdrawn_content() {
-    let mut cluster = Cluster::at(4);
+    let mut cluster = Cluster::with_feature_level(4);
     let older = cluster.approved_proposal("ann", publish("older"), Some(30));
     let first = cluster.approved_proposal("ann", publish("one, two"), Some(10));
     let second = cluster.approved_proposal("ann", publish("one, two, three"), Some(20));
     cluster.run_edit_ok("ann", Edit::Withdraw { id: first });
     assert!(cluster.proposal_view(second).is_outdated);
     assert!(matches!(
-        cluster.publish_at(second, 20),
+        cluster.publish_at_time(second, 20),
         Outcome::BatchRefused { .. }
     ));
-    assert_eq!(cluster.publish_at(older, 30), Outcome::ProposalDone(older));
+    assert_eq!(cluster.publish_at_time(older, 30), Outcome::ProposalDone(older));
 }
 
 #[test]
@@ -311,27 +323,27 @@ fn external_roles_expire_after_30_days_or_on_departure() {
         account: account.clone(),
         login_ms,
     };
-    let (mut cluster, at_ms) = (Cluster::at(4), EXTERNAL_ROLES_TTL_MS + 100);
-    cluster.access(AccessEdit::Begin {
+    let (mut cluster, at_ms) = (Cluster::with_feature_level(4), EXTERNAL_ROLES_TTL_MS + 100);
+    cluster.run_access_edit(AccessEdit::Begin {
         user: "nacos".into(),
-        password: PasswordHash::stored("$2a$10$first"),
+        password: PasswordHash::from_stored_hash("$2a$10$first"),
     });
-    cluster.access(login.clone());
+    cluster.run_access_edit(login.clone());
     let id = cluster.approved_proposal("lin", publish("two"), Some(at_ms));
     let refused = Outcome::ProposalRefused(ProposalError::NotAllowed);
     assert!(cluster.warnings(id).contains("30 days"));
-    assert_eq!(cluster.publish_at(id, at_ms), refused);
-    cluster.access(answer(Some(100)));
+    assert_eq!(cluster.publish_at_time(id, at_ms), refused);
+    cluster.run_access_edit(answer(Some(100)));
     assert_eq!(cluster.warnings(id), "");
-    cluster.access(answer(None));
-    assert_eq!(cluster.publish_at(id, at_ms), refused);
-    cluster.access(login);
-    assert_eq!(cluster.publish_at(id, 50), Outcome::ProposalDone(id));
+    cluster.run_access_edit(answer(None));
+    assert_eq!(cluster.publish_at_time(id, at_ms), refused);
+    cluster.run_access_edit(login);
+    assert_eq!(cluster.publish_at_time(id, 50), Outcome::ProposalDone(id));
 }
 
 const PROMPT: &[u8] = br#"{"template":"be brief","variables":[]}"#;
 
-fn prompt(expected: u64) -> Box<Put> {
+fn prompt(expected: u64) -> Box<AiResourceWrite> {
     let content = Content {
         bytes: Bytes::from_static(PROMPT),
         md5: Md5::of(PROMPT),
@@ -346,7 +358,7 @@ fn prompt(expected: u64) -> Box<Put> {
         namespace: NamespaceId::default(),
         name: "system".into(),
     };
-    Box::new(Put {
+    Box::new(AiResourceWrite {
         key,
         expected,
         resource: Some(resource),
@@ -359,11 +371,11 @@ fn rule_applies_to_named_prompts_at_level_4() {
     let mut named = rules(1);
     named.rules.push(named.rules[0].clone());
     named.rules[1].group_name = "prompt".to_owned();
-    let mut cluster = Cluster::at(3);
+    let mut cluster = Cluster::with_feature_level(3);
     cluster.run_edit_ok("ann", Edit::SetRules(named.clone()));
-    let _raised = run(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
+    let _raised = run_command(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
     let put = |cluster: &mut Cluster, author: Author, expected| {
-        run_as(
+        run_as_author(
             &mut cluster.0,
             &mut cluster.1,
             &author,
@@ -371,32 +383,32 @@ fn rule_applies_to_named_prompts_at_level_4() {
         )
     };
     assert_eq!(
-        put(&mut cluster, person("ann"), 1),
+        put(&mut cluster, user_author("ann"), 1),
         Outcome::ResourceRefused,
         "no rule covers it"
     );
     cluster.run_edit_ok("ann", Edit::SetRules(named));
-    assert_eq!(put(&mut cluster, person("ann"), 0), Outcome::ApprovalMissing);
+    assert_eq!(put(&mut cluster, user_author("ann"), 0), Outcome::ApprovalMissing);
     assert_eq!(
-        put(&mut cluster, emergency(), 1),
+        put(&mut cluster, emergency_author(), 1),
         Outcome::ResourceRefused,
         "it gets past the rule"
     );
 
     let command = Command::Proposal(Box::new(ProposalEdit {
         resource: Some(prompt(0)),
-        ..open(None).into()
+        ..open_proposal_edit(None).into()
     }));
-    let ids = [(); 2].map(
-        |()| match run_as(&mut cluster.0, &mut cluster.1, &person("ann"), &command) {
+    let ids = [(); 2].map(|()| {
+        match run_as_author(&mut cluster.0, &mut cluster.1, &user_author("ann"), &command) {
             Outcome::ProposalDone(id) => id,
             other => panic!("{other:?}"),
-        },
-    );
+        }
+    });
     let review = cluster
         .0
         .reader()
-        .review(&cluster.proposal_view(ids[0]).proposal)
+        .review_contents(&cluster.proposal_view(ids[0]).proposal)
         .expect("reads");
     assert!(
         review[0]
@@ -405,14 +417,17 @@ fn rule_applies_to_named_prompts_at_level_4() {
             .is_some_and(|text| text.contains("be brief")),
         "{review:?}"
     );
-    let early = cluster.run_edit(&person("ann"), publish_edit(ids[0], false));
+    let early = cluster.run_edit(&user_author("ann"), publish_edit(ids[0], false));
     assert_eq!(early, Outcome::ProposalRefused(ProposalError::NotApproved));
     for (id, outcome) in [
         (ids[0], Outcome::ProposalDone(ids[0])),
         (ids[1], Outcome::ResourceRefused),
     ] {
         cluster.run_edit_ok("bob", Edit::Approve { id, revision: id });
-        assert_eq!(cluster.run_edit(&person("ann"), publish_edit(id, false)), outcome);
+        assert_eq!(
+            cluster.run_edit(&user_author("ann"), publish_edit(id, false)),
+            outcome
+        );
     }
     assert!(cluster.proposal_view(ids[1]).is_outdated);
     let stored = cluster
@@ -450,10 +465,10 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
         authorship: authorship(1),
     };
     let steps = [
-        Step::remove(removal, Expected::Anything),
-        Step::publish(publish("x"), Expected::Anything),
+        Step::remove(removal, StepPrecondition::Anything),
+        Step::publish(publish("x"), StepPrecondition::Anything),
     ];
-    assert!(accepts(open(None), &steps[..1]) && !accepts(open(None), &steps));
+    assert!(accepts(open_proposal_edit(None), &steps[..1]) && !accepts(open_proposal_edit(None), &steps));
     assert!(accepts(Edit::Withdraw { id: 1 }, &[]) && accepts(Edit::Approve { id: 1, revision: 1 }, &[]));
     assert!(accepts(
         Edit::Reject {
@@ -467,7 +482,7 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
 
 #[test]
 fn cleanup_closes_outdated_and_drops_ended_contents_after_30_days() {
-    let mut cluster = Cluster::at(4);
+    let mut cluster = Cluster::with_feature_level(4);
     let [published, outdated] =
         ["two", "three"].map(|text| cluster.approved_proposal("ann", publish(text), None));
     cluster.run_edit_ok("ann", publish_edit(published, false));

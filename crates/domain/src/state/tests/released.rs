@@ -22,7 +22,7 @@ use super::workload::Workload;
 use super::{level_2, level_3, limits, naming};
 use crate::config::ConfigId;
 use crate::model::ConfigKey;
-use crate::proposal::{Phase, Proposal};
+use crate::proposal::{Proposal, ProposalStatus};
 use crate::state::command::Envelope;
 use crate::state::{Command, Outcome};
 
@@ -42,14 +42,14 @@ fn replaying_released_log_reproduces_tables() {
     let files = files.map(|file| file.expect("a file").path());
     let mut levels = BTreeSet::new();
     for archive in files.filter(|file| file.to_string_lossy().ends_with(".tar.gz")) {
-        let folders = TempDir::new().expect("a folder");
+        let dirs = TempDir::new().expect("a folder");
         let mut tar = Process::new("tar");
-        let unpacked = tar.arg("-xzf").arg(&archive).current_dir(folders.path()).status();
+        let unpacked = tar.arg("-xzf").arg(&archive).current_dir(dirs.path()).status();
         assert!(unpacked.expect("tar runs").success());
         // One data directory was written through HTTP requests. The other contains every kind of command.
-        let by_requests = replay_and_compare(&folders.path().join("one/db1"));
+        let by_requests = replay_and_compare(&dirs.path().join("one/db1"));
         assert!(by_requests.kinds >= 5, "{archive:?}: {by_requests:?}");
-        let all = replay_and_compare(&folders.path().join("commands"));
+        let all = replay_and_compare(&dirs.path().join("commands"));
         assert_eq!(
             all.kinds,
             command_kind_count(all.level),
@@ -72,32 +72,32 @@ fn replaying_released_log_reproduces_tables() {
 )]
 fn released_binary_produces_same_tables_from_new_log() {
     let variable = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is set by the script"));
-    let folder = PathBuf::from(variable("RELEASED_FOLDER"));
+    let dir = PathBuf::from(variable("RELEASED_FOLDER"));
     let [seed, level] =
         ["RELEASED_SEED", "RELEASED_LEVEL"].map(|name| variable(name).parse().expect("a number"));
     let level = level as u32;
     let entries = log_with_every_command_kind(seed, level);
-    Node::write_founder(&folder, &entries);
+    Node::write_bootstrapped_data_dir(&dir, &entries);
     let last = entries.last().expect("entries").index();
-    let mut released = ReleasedServer::start(&variable("RELEASED_BINARY"), &folder);
+    let mut released = ReleasedServer::start(&variable("RELEASED_BINARY"), &dir);
     released.wait_until_log_applied();
     released.stop();
     // The test works on a copy, so that the fixture stays unchanged.
     let copy = TempDir::new().expect("a folder");
     let copied = Process::new("cp")
         .arg("-a")
-        .arg(&folder)
+        .arg(&dir)
         .arg(copy.path().join("copy"))
         .status();
     assert!(copied.expect("cp runs").success());
-    let Replayed { kinds, applied, .. } = replay_and_compare(&copy.path().join("copy"));
+    let ReplaySummary { kinds, applied, .. } = replay_and_compare(&copy.path().join("copy"));
     assert_eq!(kinds, command_kind_count(level), "kinds of commands");
     assert!(applied > last, "only {applied} of {last} entries were applied");
 }
 
 /// Summary of a replayed log.
 #[derive(Debug)]
-struct Replayed {
+struct ReplaySummary {
     /// Number of kinds of commands.
     kinds: usize,
     /// Index of the last entry.
@@ -107,13 +107,13 @@ struct Replayed {
 }
 
 /// Replays the log of a data directory from its first entry and compares every row with the stored one.
-fn replay_and_compare(folder: &Path) -> Replayed {
-    let opened = open(folder);
-    let applied = opened.tables.applied().id.index;
+fn replay_and_compare(dir: &Path) -> ReplaySummary {
+    let opened = open(dir);
+    let applied = opened.tables.applied_position().id.index;
     let entries = opened.reader.entries(Index(1)..applied.next(), usize::MAX);
     let entries = entries.expect("the log is there from its first entry on");
     assert_eq!(entries.last().expect("entries").index(), applied);
-    let mut node = Node::joining(1);
+    let mut node = Node::new_joining(1);
     let _done = node.state_mut().apply(&entries).expect("applies");
     let (stored, made) = (rows(&opened.tables), rows(node.state().tables()));
     let places: HashSet<_> = stored.keys().chain(made.keys()).collect();
@@ -123,9 +123,9 @@ fn replay_and_compare(folder: &Path) -> Replayed {
     let mut different: Vec<_> = different.collect();
     different.sort();
     different.truncate(5);
-    assert!(different.is_empty(), "{folder:?}: rows differ: {different:?}");
-    Replayed {
-        kinds: kinds(&entries),
+    assert!(different.is_empty(), "{dir:?}: rows differ: {different:?}");
+    ReplaySummary {
+        kinds: count_command_kinds(&entries),
         applied,
         level: node.reader().feature_level(),
     }
@@ -138,7 +138,7 @@ fn rows(tables: &Tables) -> BTreeMap<(u8, Bytes), Bytes> {
         .collect()
 }
 
-fn kinds(entries: &[Entry]) -> usize {
+fn count_command_kinds(entries: &[Entry]) -> usize {
     let commands = entries.iter().filter(|entry| entry.kind == EntryKind::Command);
     let commands = commands.filter_map(|entry| Envelope::decode(&entry.payload).ok()?.command.ok());
     commands
@@ -156,25 +156,25 @@ fn kinds(entries: &[Entry]) -> usize {
 /// Generates the log after the bootstrap entry: random commands over a few names, and commands at the limits. It starts
 /// at feature level 1, where commands of later levels are rejected.
 fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
-    const COMMANDS: usize = 3_000;
-    const RAISED_AT: usize = 100;
+    const COMMAND_COUNT: usize = 3_000;
+    const LEVEL_RAISE_POSITION: usize = 100;
     let (mut node, mut log) = Node::with_session();
     let mut workload = Workload::new(seed);
     let mut ids: Vec<(ConfigKey, ConfigId)> = Vec::new();
-    for number in 0..COMMANDS {
+    for number in 0..COMMAND_COUNT {
         let command = match number % 3 {
-            _ if number == RAISED_AT => Command::RaiseFeatureLevel(level),
-            0 => naming::command(&mut workload.random, log.last_index()),
+            _ if number == LEVEL_RAISE_POSITION => Command::RaiseFeatureLevel(level),
+            0 => naming::random_naming_command(&mut workload.random, log.last_index()),
             _ => workload.command(&ids),
         };
         let key = match &command {
             Command::ConfigPut(publish) => Some(publish.key.clone()),
             _ => None,
         };
-        let entry = if level >= 3 && number > RAISED_AT && number % 5 < 2 {
-            level_3::entry(&mut workload.random, &node, &mut log)
+        let entry = if level >= 3 && number > LEVEL_RAISE_POSITION && number % 5 < 2 {
+            level_3::random_entry(&mut workload.random, &node, &mut log)
         } else if level >= 2 && number % 2 == 1 {
-            level_2::entry(&mut workload.random, &mut log, command)
+            level_2::random_entry(&mut workload.random, &mut log, command)
         } else {
             log.command(command)
         };
@@ -185,8 +185,9 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
     }
     if level >= 3 {
         let proposals = node.reader().proposals().expect("reads");
-        let is_approved =
-            |proposal: &Proposal| proposal.phase == Phase::Published && !proposal.approvals.is_empty();
+        let is_approved = |proposal: &Proposal| {
+            proposal.phase == ProposalStatus::Published && !proposal.approvals.is_empty()
+        };
         assert!(
             proposals.iter().any(is_approved),
             "seed {seed} publishes no approved proposal"
@@ -204,7 +205,7 @@ fn apply(node: &mut Node, entry: Entry) -> Outcome {
 }
 
 /// The message that a node logs once it has applied its entire log.
-const READY: &str = "caught up with the leader";
+const READY_LOG_MESSAGE: &str = "caught up with the leader";
 
 /// A server of the released version on free local ports.
 struct ReleasedServer {
@@ -213,7 +214,7 @@ struct ReleasedServer {
 }
 
 impl ReleasedServer {
-    fn start(binary: &str, folder: &Path) -> ReleasedServer {
+    fn start(binary: &str, dir: &Path) -> ReleasedServer {
         let mut command = Process::new(binary);
         let settings = [
             ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -221,7 +222,7 @@ impl ReleasedServer {
             ("RNACOS_RAFT_NODE_ID", "1"),
             ("RUST_LOG", "info"),
         ];
-        let command = command.env_clear().envs(settings).env("RNACOS_DATA_DIR", folder);
+        let command = command.env_clear().envs(settings).env("RNACOS_DATA_DIR", dir);
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
         let said = BufReader::new(process.stderr.take().expect("piped"));
         ReleasedServer { process, said }
@@ -229,7 +230,7 @@ impl ReleasedServer {
 
     fn wait_until_log_applied(&mut self) {
         let mut lines = String::new();
-        while !lines.contains(READY) {
+        while !lines.contains(READY_LOG_MESSAGE) {
             let read = self.said.read_line(&mut lines).expect("text");
             assert!(read > 0, "it ended: {lines}");
         }

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use super::run;
+use super::run_command;
 use super::support::{Log, Node};
-use crate::ai::resource::{Content, Key, Kind, Put, Resource};
+use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
 use crate::model::{Md5, NamespaceId};
 use crate::state::{Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
 
@@ -17,7 +17,7 @@ fn prompt(name: &str) -> Key {
 }
 
 /// A change that adds a version to a resource.
-fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> Put {
+fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> AiResourceWrite {
     let content = Content {
         bytes: Bytes::from_static(text.as_bytes()),
         md5: Md5::of(text.as_bytes()),
@@ -29,7 +29,7 @@ fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> Put
     let (_, contents) = after.create_draft(None, true, content).expect("a draft");
     after.submit(None, 8).expect("a draft");
     after.labels.insert("stable".into(), "0.0.1".into());
-    Put {
+    AiResourceWrite {
         key: key.clone(),
         expected: before.revision,
         resource: Some(after),
@@ -37,11 +37,11 @@ fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> Put
     }
 }
 
-fn put(node: &mut Node, log: &mut Log, put: Put) -> Outcome {
-    run(node, log, Command::Resource(Box::new(put)))
+fn put(node: &mut Node, log: &mut Log, put: AiResourceWrite) -> Outcome {
+    run_command(node, log, Command::Resource(Box::new(put)))
 }
 
-fn stored(node: &Node) -> Vec<(Key, Resource)> {
+fn stored_resources(node: &Node) -> Vec<(Key, Resource)> {
     let mut found = Vec::new();
     let reader = node.reader();
     reader
@@ -57,7 +57,7 @@ fn change_requires_matching_base_revision() {
     let first = put_with_new_version(&key, &Resource::default(), "one");
     let early = put(&mut node, &mut log, first.clone());
     assert_eq!(early, Outcome::Refused(InvalidCommand::FeatureLevel));
-    let raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
+    let raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
     assert_eq!(raised, Outcome::FeatureLevel(FEATURE_LEVEL_MAX));
     assert_eq!(put(&mut node, &mut log, first.clone()), Outcome::ResourceDone);
     assert_eq!(
@@ -66,7 +66,7 @@ fn change_requires_matching_base_revision() {
         "it is there already"
     );
     let revision = log.last_index().0 - 1;
-    let (found, resource) = stored(&node).remove(0);
+    let (found, resource) = stored_resources(&node).remove(0);
     assert_eq!((found, resource.revision), (key.clone(), revision));
     assert_eq!(
         put(&mut node, &mut log, put_with_new_version(&key, &resource, "two")),
@@ -81,15 +81,18 @@ fn change_requires_matching_base_revision() {
 #[test]
 fn resources_survive_restart_and_removal_is_complete() {
     let (mut node, mut log) = Node::with_session();
-    run(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX)).as_row();
+    run_command(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX)).as_row();
     for name in ["a", "b"] {
         let made = put_with_new_version(&prompt(name), &Resource::default(), "one");
         assert_eq!(put(&mut node, &mut log, made), Outcome::ResourceDone);
     }
-    let (before, digest) = (stored(&node), node.state().digest);
+    let (before, digest) = (stored_resources(&node), node.state().digest);
     let mut node = node.restart(&log);
-    assert_eq!((stored(&node), node.state().digest), (before.clone(), digest));
-    let removal = Put {
+    assert_eq!(
+        (stored_resources(&node), node.state().digest),
+        (before.clone(), digest)
+    );
+    let removal = AiResourceWrite {
         key: prompt("a"),
         expected: before[0].1.revision,
         resource: None,
@@ -101,7 +104,7 @@ fn resources_survive_restart_and_removal_is_complete() {
         &done.events[..],
         [Event::ResourceChanged { resource: None, .. }]
     ));
-    assert_eq!(stored(&node), before[1..]);
+    assert_eq!(stored_resources(&node), before[1..]);
     let content = |name: &str| {
         node.reader()
             .resource_content(&prompt(name), "0.0.1")

@@ -12,7 +12,7 @@ use raft::{
     Member, NodeId, Persist, SnapshotMeta, Term, Token,
 };
 use storage::{
-    ClusterId, Completion, DataDir, OpenedStorage, Options, Snapshots, Table, Volume, WriterHandle,
+    ClusterId, DataDir, OpenedStorage, Options, Snapshots, Table, Volume, WriterEvent, WriterHandle,
 };
 use tempfile::TempDir;
 
@@ -54,7 +54,7 @@ pub(super) fn authorship(now_ms: i64) -> Authorship {
     }
 }
 
-pub(super) fn put(data_id: &str, content: &str, now_ms: i64) -> Command {
+pub(super) fn publish_command(data_id: &str, content: &str, now_ms: i64) -> Command {
     Command::ConfigPut(Box::new(Publish::new(
         key(data_id),
         content.to_owned(),
@@ -123,10 +123,10 @@ impl Log {
     /// The next command of the session.
     pub(super) fn command(&mut self, command: Command) -> Entry {
         self.session.counter += 1;
-        self.command_as(command, self.session, self.low_watermark)
+        self.command_with_operation_id(command, self.session, self.low_watermark)
     }
 
-    pub(super) fn command_as(
+    pub(super) fn command_with_operation_id(
         &mut self,
         command: Command,
         operation: OperationId,
@@ -136,9 +136,9 @@ impl Log {
     }
 
     /// Appends an envelope that no proposer of this version would create: a put, modified by `change`.
-    pub(super) fn raw(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
+    pub(super) fn modified_envelope_entry(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
         self.session.counter += 1;
-        let bytes = put("raw", "raw", 1).encode(self.session, self.low_watermark);
+        let bytes = publish_command("raw", "raw", 1).encode(self.session, self.low_watermark);
         let mut envelope = wire::Envelope::decode(bytes.slice(1..)).expect("an envelope");
         assert_eq!(envelope.level, 1);
         change(&mut envelope);
@@ -162,22 +162,22 @@ impl Log {
 
 /// A test node: its data directory, its state, and the position up to which its log is written.
 pub(super) struct Node {
-    open: Option<Open>,
+    open: Option<OpenNodeState>,
     written: LogBase,
     dir: Arc<TempDir>,
 }
 
-struct Open {
+struct OpenNodeState {
     state: State,
     writer: WriterHandle,
-    completions: mpsc::Receiver<Completion>,
+    completions: mpsc::Receiver<WriterEvent>,
     snapshots: Snapshots,
     token: u64,
 }
 
 impl Node {
     /// Returns a bootstrapped node that has applied its bootstrap entry.
-    pub(super) fn founder() -> (Node, Log) {
+    pub(super) fn new_bootstrapped() -> (Node, Log) {
         let dir = TempDir::new().expect("a folder");
         init_data_dir(dir.path(), 1, Some(&members(&[1])));
         let opened = open(dir.path());
@@ -196,7 +196,7 @@ impl Node {
 
     /// Returns a bootstrapped node with the session of node 1 open.
     pub(super) fn with_session() -> (Node, Log) {
-        let (mut node, mut log) = Node::founder();
+        let (mut node, mut log) = Node::new_bootstrapped();
         let entry = log.command(Command::OpenSession);
         let done = node.state_mut().apply(&[entry]).expect("applies");
         assert_eq!(done.applied[0].outcome, Outcome::SessionOpened);
@@ -204,7 +204,7 @@ impl Node {
     }
 
     /// Creates the data directory of a bootstrapped node, with a log that is committed but not yet applied.
-    pub(super) fn write_founder(dir: &Path, behind_founding: &[Entry]) {
+    pub(super) fn write_bootstrapped_data_dir(dir: &Path, behind_founding: &[Entry]) {
         init_data_dir(dir, 1, Some(&members(&[1])));
         let unused = Arc::new(TempDir::new().expect("a folder"));
         let mut node = Node::start(open(dir), unused);
@@ -223,7 +223,7 @@ impl Node {
     }
 
     /// Returns a joining node, which has an empty log.
-    pub(super) fn joining(id: u64) -> Node {
+    pub(super) fn new_joining(id: u64) -> Node {
         let dir = TempDir::new().expect("a folder");
         init_data_dir(dir.path(), id, None);
         let opened = open(dir.path());
@@ -244,7 +244,7 @@ impl Node {
             id: recovered.last,
             checksum: recovered.last_checksum,
         };
-        let open = Open {
+        let open = OpenNodeState {
             state,
             writer,
             completions,
@@ -258,11 +258,11 @@ impl Node {
         }
     }
 
-    fn open(&self) -> &Open {
+    fn open(&self) -> &OpenNodeState {
         self.open.as_ref().expect("open")
     }
 
-    fn open_mut(&mut self) -> &mut Open {
+    fn open_mut(&mut self) -> &mut OpenNodeState {
         self.open.as_mut().expect("open")
     }
 
@@ -299,7 +299,7 @@ impl Node {
     /// shutdown is clean, with all rows stored, unless the applied index is odd: then it simulates a crash, and the
     /// lost rows are recovered from the log.
     pub(super) fn restart(mut self, log: &Log) -> Node {
-        let applied = self.state().applied().id.index;
+        let applied = self.state().last_applied().id.index;
         if applied.0.is_multiple_of(2) {
             self.state().sync().expect("stored");
         }
@@ -326,16 +326,16 @@ impl Node {
         open.writer.close();
         drop((open.state, open.snapshots));
         let mut node = Node::start(reopen(dir.path()), dir);
-        let stored = node.state().applied().id.index;
+        let stored = node.state().last_applied().id.index;
         let of_range = |entry: &&Entry| entry.index() > stored && entry.index() <= applied;
         let again: Vec<Entry> = log.entries.iter().filter(of_range).cloned().collect();
         let _done = node.state_mut().apply(&again).expect("applies again");
-        assert_eq!(node.state().applied().id.index, applied);
+        assert_eq!(node.state().last_applied().id.index, applied);
         node
     }
 
     /// Receives a snapshot in chunks and starts the log after it.
-    pub(super) fn receive(&mut self, from: &Snapshots, meta: &SnapshotMeta) {
+    pub(super) fn receive_snapshot(&mut self, from: &Snapshots, meta: &SnapshotMeta) {
         const CHUNK_BYTES: usize = 10_000;
         let mut offset = 0;
         while offset < meta.size_bytes {
@@ -379,8 +379,8 @@ impl Node {
         open.writer.submit(Persist { token, ..persist });
         loop {
             match open.completions.recv().expect("the writer lives") {
-                Completion::Persisted { token: done, .. } if done >= token => return,
-                Completion::Failed(error) => panic!("{error}"),
+                WriterEvent::Persisted { token: done, .. } if done >= token => return,
+                WriterEvent::Failed(error) => panic!("{error}"),
                 _ => {}
             }
         }
@@ -388,12 +388,12 @@ impl Node {
 }
 
 fn init_data_dir(dir: &Path, id: u64, founding: Option<&Configuration>) {
-    let mut folder = DataDir::open(dir).expect("a folder");
+    let mut directory = DataDir::open(dir).expect("a folder");
     let cluster_id = ClusterId(0x5eed);
-    folder
-        .begin(NodeId(id), Incarnation(id * 10), Some(cluster_id))
+    directory
+        .begin_init(NodeId(id), Incarnation(id * 10), Some(cluster_id))
         .expect("begins");
-    folder.finish(cluster_id, founding).expect("finishes");
+    directory.finish_init(cluster_id, founding).expect("finishes");
 }
 
 pub(super) fn open(dir: &Path) -> OpenedStorage {
@@ -429,21 +429,21 @@ impl Random {
     }
 
     /// Returns a random number below `end`.
-    pub(super) fn below(&mut self, end: u64) -> u64 {
+    pub(super) fn random_index(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
     /// Returns true with a probability of 1 in `n`.
-    pub(super) fn once_in(&mut self, n: u64) -> bool {
-        self.below(n) == 0
+    pub(super) fn one_in_n_chance(&mut self, n: u64) -> bool {
+        self.random_index(n) == 0
     }
 
     /// Returns a random word from the list.
-    pub(super) fn word(&mut self, from: &[&'static str]) -> &'static str {
-        from[self.below(from.len() as u64) as usize]
+    pub(super) fn pick_word(&mut self, from: &[&'static str]) -> &'static str {
+        from[self.random_index(from.len() as u64) as usize]
     }
 
     pub(super) fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
-        &from[self.below(from.len() as u64) as usize]
+        &from[self.random_index(from.len() as u64) as usize]
     }
 }

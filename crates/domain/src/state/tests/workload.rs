@@ -4,7 +4,7 @@ use raft::{Entry, EntryKind};
 
 use super::naming;
 use super::support::{Log, Node, Random, members, session};
-use crate::config::{Authorship, ConfigId, Expectation, Publish, Removal, VersionSelector};
+use crate::config::{Authorship, ConfigId, Publish, PublishPrecondition, Removal, VersionSelector};
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
 use crate::state::Command;
@@ -27,27 +27,31 @@ impl Workload {
     }
 
     fn key(&mut self) -> ConfigKey {
-        let namespace = NamespaceId::new(self.random.word(&["", "dev", "public"]));
-        let data_id = format!("d{}", self.random.below(6));
-        ConfigKey::new(&namespace, self.random.word(&["g", "h"]), &data_id)
+        let namespace = NamespaceId::new(self.random.pick_word(&["", "dev", "public"]));
+        let data_id = format!("d{}", self.random.random_index(6));
+        ConfigKey::new(&namespace, self.random.pick_word(&["g", "h"]), &data_id)
     }
 
     fn authorship(&mut self) -> Authorship {
-        self.now_ms += self.random.below(DAY_MS as u64 / 2) as i64;
-        let late = if self.random.once_in(10) { 2 * DAY_MS } else { 0 };
+        self.now_ms += self.random.random_index(DAY_MS as u64 / 2) as i64;
+        let late = if self.random.one_in_n_chance(10) {
+            2 * DAY_MS
+        } else {
+            0
+        };
         Authorship {
             now_ms: self.now_ms - late,
-            user: self.random.word(&["", "alice", "bob"]).into(),
+            user: self.random.pick_word(&["", "alice", "bob"]).into(),
             ip: "10.0.0.1".into(),
-            message: self.random.word(&["", "because"]).into(),
+            message: self.random.pick_word(&["", "because"]).into(),
             history_max: *self.random.pick(&[0, 1, 3, 3, 3, 100]),
         }
     }
 
-    fn variant(&mut self) -> VersionSelector {
-        match self.random.below(10) {
-            0 => VersionSelector::beta(self.random.word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
-            1 => VersionSelector::tag(self.random.word(&["t1", "t2"])),
+    fn random_version_selector(&mut self) -> VersionSelector {
+        match self.random.random_index(10) {
+            0 => VersionSelector::beta(self.random.pick_word(&["10.0.0.1", "10.0.0.1,10.0.0.2", " "])),
+            1 => VersionSelector::tag(self.random.pick_word(&["t1", "t2"])),
             _ => VersionSelector::Formal,
         }
     }
@@ -56,27 +60,30 @@ impl Workload {
         let contents = ["one", "two", "three"];
         let content = *self.random.pick(&contents);
         let expected = Md5::of(self.random.pick(&contents).as_bytes());
-        let some = |random: &mut Random, text: &str| random.once_in(3).then(|| text.to_owned());
+        let some = |random: &mut Random, text: &str| random.one_in_n_chance(3).then(|| text.to_owned());
         Publish {
             kind: *self.random.pick(&ConfigType::ALL),
             app_name: some(&mut self.random, "app"),
-            tags: self.random.once_in(3).then(|| vec!["t".into(), "u".into()]),
+            tags: self
+                .random
+                .one_in_n_chance(3)
+                .then(|| vec!["t".into(), "u".into()]),
             description: some(&mut self.random, "description"),
             encrypted_data_key: some(&mut self.random, "secret").unwrap_or_default(),
-            expectation: if self.random.once_in(4) {
-                Expectation::Md5(expected)
+            expectation: if self.random.one_in_n_chance(4) {
+                PublishPrecondition::Md5(expected)
             } else {
-                Expectation::None
+                PublishPrecondition::None
             },
-            variant: self.variant(),
+            variant: self.random_version_selector(),
             ..Publish::new(self.key(), content, self.authorship())
         }
     }
 
     fn namespace_data(&mut self) -> NamespaceData {
         NamespaceData {
-            id: NamespaceId::new(self.random.word(&["dev", "test", "public"])),
-            name: format!("name {}", self.random.below(3)),
+            id: NamespaceId::new(self.random.pick_word(&["dev", "test", "public"])),
+            name: format!("name {}", self.random.random_index(3)),
             description: String::new(),
             now_ms: self.now_ms,
         }
@@ -84,18 +91,18 @@ impl Workload {
 
     /// Generates the next command. `ids` are existing configs that it may remove by ID.
     pub(super) fn command(&mut self, ids: &[(ConfigKey, ConfigId)]) -> Command {
-        match self.random.below(20) {
+        match self.random.random_index(20) {
             0..=11 => Command::ConfigPut(Box::new(self.publish())),
             12..=13 => Command::ConfigRemove(Removal {
                 key: self.key(),
                 variant: self
                     .random
-                    .once_in(3)
-                    .then(|| self.random.word(&["beta", "tag_t1"]).to_owned()),
+                    .one_in_n_chance(3)
+                    .then(|| self.random.pick_word(&["beta", "tag_t1"]).to_owned()),
                 authorship: self.authorship(),
             }),
             14 if !ids.is_empty() => {
-                let configs = (0..self.random.below(4))
+                let configs = (0..self.random.random_index(4))
                     .map(|_| self.random.pick(ids).clone())
                     .collect();
                 Command::ConfigRemoveBatch {
@@ -106,7 +113,7 @@ impl Workload {
             15 => Command::NamespaceCreate(self.namespace_data()),
             16 => Command::NamespaceUpdate(self.namespace_data()),
             17 => Command::NamespaceDelete(self.namespace_data().id),
-            18 => Command::RaiseFeatureLevel(self.random.below(2) as u32),
+            18 => Command::RaiseFeatureLevel(self.random.random_index(2) as u32),
             _ => Command::TrimHistory {
                 before_ms: self.now_ms - 3 * DAY_MS,
                 rows_max: *self.random.pick(&[0, 1, 5, 5_000]),
@@ -118,16 +125,16 @@ impl Workload {
     /// The next entry: a command of one of three nodes, a repeated one, an `OpenSession`, a change of the membership,
     /// or an empty entry.
     pub(super) fn entry(&mut self, log: &mut Log, sessions: &mut Sessions) -> Entry {
-        let node = 1 + self.random.below(3);
-        match self.random.below(24) {
+        let node = 1 + self.random.random_index(3);
+        match self.random.random_index(24) {
             0 => log.entry(EntryKind::Noop, bytes::Bytes::new()),
             1 => {
                 let ids = *self.random.pick(&[&[1, 2, 3][..], &[1, 2], &[1, 2, 3]]);
                 log.entry(EntryKind::Configuration, members(ids).encode())
             }
             2 => {
-                let boot = if self.random.once_in(3) {
-                    self.random.below(9)
+                let boot = if self.random.one_in_n_chance(3) {
+                    self.random.random_index(9)
                 } else {
                     sessions.boots[node as usize] + 1
                 };
@@ -137,7 +144,7 @@ impl Workload {
                     counter: 1,
                     ..session(node, boot)
                 };
-                log.command_as(Command::OpenSession, operation, 1)
+                log.command_with_operation_id(Command::OpenSession, operation, 1)
             }
             3..=4 => {
                 let commands = log
@@ -154,25 +161,25 @@ impl Workload {
             }
             _ => {
                 let counter = &mut sessions.counters[node as usize];
-                *counter += 1 + self.random.below(3);
+                *counter += 1 + self.random.random_index(3);
                 let operation = OperationId {
                     counter: *counter,
                     ..session(node, sessions.boots[node as usize])
                 };
                 // Operations are sometimes out of order, because forwarded proposals can overtake one another.
-                let operation = match operation.counter > 3 && self.random.once_in(5) {
+                let operation = match operation.counter > 3 && self.random.one_in_n_chance(5) {
                     true => OperationId {
                         counter: operation.counter - 2,
                         ..operation
                     },
                     false => operation,
                 };
-                let low_watermark = operation.counter.saturating_sub(self.random.below(200));
-                let command = match self.random.once_in(3) {
-                    true => naming::command(&mut self.random, log.last_index()),
+                let low_watermark = operation.counter.saturating_sub(self.random.random_index(200));
+                let command = match self.random.one_in_n_chance(3) {
+                    true => naming::random_naming_command(&mut self.random, log.last_index()),
                     false => self.command(&[]),
                 };
-                log.command_as(command, operation, low_watermark)
+                log.command_with_operation_id(command, operation, low_watermark)
             }
         }
     }
@@ -186,20 +193,20 @@ pub(super) struct Sessions {
 }
 
 /// Generates `count` log entries from a seed, excluding the bootstrap entry.
-pub(super) fn entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
+pub(super) fn random_entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
     let mut workload = Workload::new(seed);
     let mut sessions = Sessions::default();
     (0..count).map(|_| workload.entry(log, &mut sessions)).collect()
 }
 
 /// Applies random commands of the log's own session in one range.
-pub(super) fn run(node: &mut Node, log: &mut Log, seed: u64, count: usize) {
+pub(super) fn apply_random_commands(node: &mut Node, log: &mut Log, seed: u64, count: usize) {
     let mut workload = Workload::new(seed);
     let entries: Vec<Entry> = (0..count)
         .map(|number| {
             let index = log.last_index();
             log.command(match number % 3 {
-                0 => naming::command(&mut workload.random, index),
+                0 => naming::random_naming_command(&mut workload.random, index),
                 _ => workload.command(&[]),
             })
         })

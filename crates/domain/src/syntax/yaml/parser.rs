@@ -90,44 +90,44 @@ pub(super) fn check(chars: &[char]) -> Result<()> {
 impl<'a> Parser<'a> {
     fn step(&mut self, state: State) -> Result<()> {
         match state {
-            State::FirstDocument => self.first_document(),
-            State::Document => self.document(),
-            State::DocumentContent => self.document_content(),
-            State::DocumentEnd => self.document_end(),
-            State::BlockEntry => self.block_entry(),
-            State::IndentlessEntry => self.indentless_entry(),
-            State::BlockKey => self.block_key(),
-            State::BlockValue => self.block_value(),
-            State::FlowEntry(is_first) => self.flow_entry(is_first),
-            State::PairKey => self.pair_key(),
-            State::PairValue => self.pair_value(),
-            State::FlowKey(is_first) => self.flow_key(is_first),
-            State::FlowValue => self.flow_value(),
+            State::FirstDocument => self.parse_first_document(),
+            State::Document => self.parse_document(),
+            State::DocumentContent => self.parse_document_content(),
+            State::DocumentEnd => self.parse_document_end(),
+            State::BlockEntry => self.parse_block_entry(),
+            State::IndentlessEntry => self.parse_indentless_entry(),
+            State::BlockKey => self.parse_block_key(),
+            State::BlockValue => self.parse_block_value(),
+            State::FlowEntry(is_first) => self.parse_flow_entry(is_first),
+            State::PairKey => self.parse_pair_key(),
+            State::PairValue => self.parse_pair_value(),
+            State::FlowKey(is_first) => self.parse_flow_key(is_first),
+            State::FlowValue => self.parse_flow_value(),
         }
     }
 
-    fn first_document(&mut self) -> Result<()> {
+    fn parse_first_document(&mut self) -> Result<()> {
         match self.next()? {
             Token::Version(_)
             | Token::TagHandle(_)
             | Token::Directive
             | Token::DocumentStart
-            | Token::StreamEnd => self.document(),
+            | Token::StreamEnd => self.parse_document(),
             _ => {
                 self.states.push(State::DocumentEnd);
-                self.node(Position::Block, false)
+                self.parse_node(Position::Block, false)
             }
         }
     }
 
-    fn document(&mut self) -> Result<()> {
+    fn parse_document(&mut self) -> Result<()> {
         while self.next()? == Token::DocumentEnd {
             self.scanner.take()?;
         }
         if self.next()? == Token::StreamEnd {
             return Ok(());
         }
-        self.directives()?;
+        self.parse_directives()?;
         match self.scanner.take()? {
             (Token::DocumentStart, _) => {
                 self.states.extend([State::DocumentEnd, State::DocumentContent]);
@@ -141,7 +141,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn directives(&mut self) -> Result<()> {
+    fn parse_directives(&mut self) -> Result<()> {
         let mut has_version = false;
         loop {
             let (token, place) = self.scanner.peek()?;
@@ -150,7 +150,7 @@ impl<'a> Parser<'a> {
                 Token::Version(_) if has_version => return Err(place.error("a second %YAML")),
                 Token::Version(_) => return Err(place.error("the YAML version must be 1.1")),
                 Token::TagHandle(handle) => {
-                    let handle = self.scanner.text(handle);
+                    let handle = self.scanner.span_chars(handle);
                     if !self.handles.insert(handle) {
                         return Err(place.error("duplicate tag handle"));
                     }
@@ -162,7 +162,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn document_content(&mut self) -> Result<()> {
+    fn parse_document_content(&mut self) -> Result<()> {
         match self.next()? {
             Token::Version(_)
             | Token::TagHandle(_)
@@ -170,11 +170,11 @@ impl<'a> Parser<'a> {
             | Token::DocumentStart
             | Token::DocumentEnd
             | Token::StreamEnd => Ok(()),
-            _ => self.node(Position::Block, false),
+            _ => self.parse_node(Position::Block, false),
         }
     }
 
-    fn document_end(&mut self) -> Result<()> {
+    fn parse_document_end(&mut self) -> Result<()> {
         self.anchors.clear();
         if self.next()? == Token::DocumentEnd {
             self.scanner.take()?;
@@ -183,13 +183,13 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn block_entry(&mut self) -> Result<()> {
+    fn parse_block_entry(&mut self) -> Result<()> {
         match self.scanner.take()? {
             (Token::BlockEntry, _) => {
                 self.states.push(State::BlockEntry);
                 match self.next()? {
                     Token::BlockEntry | Token::BlockEnd => Ok(()),
-                    _ => self.node(Position::Block, false),
+                    _ => self.parse_node(Position::Block, false),
                 }
             }
             (Token::BlockEnd, _) => Ok(()),
@@ -197,7 +197,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn indentless_entry(&mut self) -> Result<()> {
+    fn parse_indentless_entry(&mut self) -> Result<()> {
         if self.next()? != Token::BlockEntry {
             return Ok(());
         }
@@ -205,18 +205,18 @@ impl<'a> Parser<'a> {
         self.states.push(State::IndentlessEntry);
         match self.next()? {
             Token::BlockEntry | Token::Key | Token::Value | Token::BlockEnd => Ok(()),
-            _ => self.node(Position::Block, false),
+            _ => self.parse_node(Position::Block, false),
         }
     }
 
-    fn block_key(&mut self) -> Result<()> {
+    fn parse_block_key(&mut self) -> Result<()> {
         self.end_merge();
         match self.scanner.take()? {
             (Token::Key, _) => {
                 self.states.push(State::BlockValue);
                 match self.next()? {
                     Token::Key | Token::Value | Token::BlockEnd => Ok(()),
-                    _ => self.node(Position::InMapping, true),
+                    _ => self.parse_node(Position::InMapping, true),
                 }
             }
             (Token::BlockEnd, _) => {
@@ -227,24 +227,24 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn block_value(&mut self) -> Result<()> {
+    fn parse_block_value(&mut self) -> Result<()> {
         self.states.push(State::BlockKey);
         match self.next()? {
             Token::Value => {
                 self.scanner.take()?;
                 match self.next()? {
                     Token::Key | Token::Value | Token::BlockEnd => Ok(()),
-                    _ => self.node(Position::InMapping, false),
+                    _ => self.parse_node(Position::InMapping, false),
                 }
             }
             // SnakeYAML treats a scalar without a preceding `:` as the value.
-            Token::Scalar(..) => self.node(Position::InMapping, false),
+            Token::Scalar(..) => self.parse_node(Position::InMapping, false),
             _ => Ok(()),
         }
     }
 
-    fn flow_entry(&mut self, is_first: bool) -> Result<()> {
-        if !self.flow_continues(Token::FlowSequenceEnd, is_first)? {
+    fn parse_flow_entry(&mut self, is_first: bool) -> Result<()> {
+        if !self.consume_flow_separator(Token::FlowSequenceEnd, is_first)? {
             return Ok(());
         }
         self.states.push(State::FlowEntry(false));
@@ -253,11 +253,11 @@ impl<'a> Parser<'a> {
             self.states.push(State::PairKey);
             return Ok(());
         }
-        self.node(Position::Flow, false)
+        self.parse_node(Position::Flow, false)
     }
 
     /// Consumes a comma, unless this is the first entry. Returns false at the closing bracket, which is also consumed.
-    fn flow_continues(&mut self, end: Token, is_first: bool) -> Result<bool> {
+    fn consume_flow_separator(&mut self, end: Token, is_first: bool) -> Result<bool> {
         let (mut next, place) = self.scanner.peek()?;
         if next != end && !is_first {
             if next != Token::FlowEntry {
@@ -272,45 +272,45 @@ impl<'a> Parser<'a> {
         Ok(next != end)
     }
 
-    fn pair_key(&mut self) -> Result<()> {
+    fn parse_pair_key(&mut self) -> Result<()> {
         self.states.push(State::PairValue);
         match self.next()? {
             Token::Value | Token::FlowEntry | Token::FlowSequenceEnd => Ok(()),
-            _ => self.node(Position::Flow, false),
+            _ => self.parse_node(Position::Flow, false),
         }
     }
 
-    fn pair_value(&mut self) -> Result<()> {
+    fn parse_pair_value(&mut self) -> Result<()> {
         if self.next()? != Token::Value {
             return Ok(());
         }
         self.scanner.take()?;
         match self.next()? {
             Token::FlowEntry | Token::FlowSequenceEnd => Ok(()),
-            _ => self.node(Position::Flow, false),
+            _ => self.parse_node(Position::Flow, false),
         }
     }
 
-    fn flow_key(&mut self, is_first: bool) -> Result<()> {
+    fn parse_flow_key(&mut self, is_first: bool) -> Result<()> {
         self.end_merge();
-        if !self.flow_continues(Token::FlowMappingEnd, is_first)? {
+        if !self.consume_flow_separator(Token::FlowMappingEnd, is_first)? {
             self.mappings.pop();
             return Ok(());
         }
         if self.next()? != Token::Key {
             // A key without a value.
             self.states.push(State::FlowKey(false));
-            return self.node(Position::Flow, true);
+            return self.parse_node(Position::Flow, true);
         }
         self.scanner.take()?;
         self.states.push(State::FlowValue);
         match self.next()? {
             Token::Value | Token::FlowEntry | Token::FlowMappingEnd => Ok(()),
-            _ => self.node(Position::Flow, true),
+            _ => self.parse_node(Position::Flow, true),
         }
     }
 
-    fn flow_value(&mut self) -> Result<()> {
+    fn parse_flow_value(&mut self) -> Result<()> {
         self.states.push(State::FlowKey(false));
         if self.next()? != Token::Value {
             return Ok(());
@@ -318,22 +318,22 @@ impl<'a> Parser<'a> {
         self.scanner.take()?;
         match self.next()? {
             Token::FlowEntry | Token::FlowMappingEnd => Ok(()),
-            _ => self.node(Position::Flow, false),
+            _ => self.parse_node(Position::Flow, false),
         }
     }
 
     /// Parses a node with its anchor and tag. For a sequence or mapping, only the start is consumed.
-    fn node(&mut self, position: Position, is_key: bool) -> Result<()> {
+    fn parse_node(&mut self, position: Position, is_key: bool) -> Result<()> {
         if let (Token::Alias(name), place) = self.scanner.peek()? {
             self.scanner.take()?;
-            if !self.anchors.contains(self.scanner.text(name)) {
+            if !self.anchors.contains(self.scanner.span_chars(name)) {
                 return Err(place.error("undefined anchor: quote the value if it is a string"));
             }
             return Ok(());
         }
-        let (has_properties, has_tag) = self.properties()?;
+        let (has_properties, has_tag) = self.parse_node_properties()?;
         let (token, place) = self.scanner.peek()?;
-        let begun = match (token, position) {
+        let started = match (token, position) {
             (Token::BlockEntry, Position::InMapping) => {
                 self.states.push(State::IndentlessEntry);
                 return Ok(());
@@ -357,24 +357,24 @@ impl<'a> Parser<'a> {
             return Err(place.error(format!("the values are nested more than {DEPTH_MAX} levels deep")));
         }
         self.scanner.take()?;
-        if matches!(begun, State::FlowKey(_) | State::BlockKey) {
+        if matches!(started, State::FlowKey(_) | State::BlockKey) {
             self.mappings.push(Mapping::default());
         }
-        self.states.push(begun);
+        self.states.push(started);
         Ok(())
     }
 
     /// Consumes an anchor and a tag, in any order. Returns whether there was either, and whether there was a tag.
-    fn properties(&mut self) -> Result<(bool, bool)> {
+    fn parse_node_properties(&mut self) -> Result<(bool, bool)> {
         let (mut has_anchor, mut has_tag) = (false, false);
         loop {
             match self.scanner.peek()? {
                 (Token::Anchor(name), _) if !has_anchor => {
-                    self.anchors.insert(self.scanner.text(name));
+                    self.anchors.insert(self.scanner.span_chars(name));
                     has_anchor = true;
                 }
                 (Token::Tag(handle), place) if !has_tag => {
-                    let handle = self.scanner.text(handle);
+                    let handle = self.scanner.span_chars(handle);
                     if !matches!(handle, [] | ['!'] | ['!', '!']) && !self.handles.contains(handle) {
                         return Err(place.error("the tag handle is not declared by a %TAG directive"));
                     }
@@ -388,7 +388,7 @@ impl<'a> Parser<'a> {
 
     /// Records a key of the innermost mapping.
     fn record_key(&mut self, style: Style, span: Span, place: SourcePosition) -> Result<()> {
-        let text = self.scanner.text(span);
+        let text = self.scanner.span_chars(span);
         let is_merged = self.merging > 0;
         let Some(mapping) = self.mappings.last_mut() else {
             return Ok(());
@@ -427,7 +427,7 @@ impl<'a> Parser<'a> {
 
 /// Whether a plain scalar may resolve to a type other than string. `1` and `"1"` are different keys.
 fn may_be_non_string(text: &[char]) -> bool {
-    const WORDS: [&str; 7] = ["yes", "no", "true", "false", "on", "off", "null"];
+    const NON_STRING_KEYWORDS: [&str; 7] = ["yes", "no", "true", "false", "on", "off", "null"];
     let is = |word: &&str| {
         let same = text
             .iter()
@@ -435,7 +435,7 @@ fn may_be_non_string(text: &[char]) -> bool {
             .all(|(one, other)| one.eq_ignore_ascii_case(&other));
         same && text.len() == word.len()
     };
-    text.first().is_none_or(|first| !first.is_alphabetic()) || WORDS.iter().any(is)
+    text.first().is_none_or(|first| !first.is_alphabetic()) || NON_STRING_KEYWORDS.iter().any(is)
 }
 
 fn unexpected_token(found: Token, place: SourcePosition, expected: &str) -> PositionedError {

@@ -12,7 +12,7 @@ use crate::syntax::PositionedError;
 /// Maximum length of a simple key, in characters.
 const SIMPLE_KEY_MAX: usize = 1_024;
 /// Sentinel for the end of input, which never contains this character.
-const END: char = '\0';
+const END_OF_INPUT: char = '\0';
 
 type Result<T> = std::result::Result<T, PositionedError>;
 
@@ -122,28 +122,28 @@ pub(super) struct Scanner<'a> {
     keys: VecDeque<SimpleKey>,
 }
 
-const fn is_break(found: char) -> bool {
+const fn is_line_break(found: char) -> bool {
     matches!(found, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
 const fn is_end_of_line(found: char) -> bool {
-    found == END || is_break(found)
+    found == END_OF_INPUT || is_line_break(found)
 }
 
-const fn is_white(found: char) -> bool {
+const fn is_space_or_tab(found: char) -> bool {
     matches!(found, ' ' | '\t')
 }
 
 const fn is_blank(found: char) -> bool {
-    is_white(found) || is_end_of_line(found)
+    is_space_or_tab(found) || is_end_of_line(found)
 }
 
-const fn is_word(found: char) -> bool {
+const fn is_word_char(found: char) -> bool {
     found.is_ascii_alphanumeric() || matches!(found, '-' | '_')
 }
 
-const fn is_uri(found: char) -> bool {
-    is_word(found)
+const fn is_uri_char(found: char) -> bool {
+    is_word_char(found)
         || matches!(
             found,
             ';' | '/'
@@ -186,15 +186,15 @@ impl<'a> Scanner<'a> {
     }
 
     /// The characters of a token.
-    pub(super) fn text(&self, span: Span) -> &'a [char] {
+    pub(super) fn span_chars(&self, span: Span) -> &'a [char] {
         self.chars.get(span.begin..span.end).unwrap_or_default()
     }
 
     /// Returns the next token and its position without consuming it. At the end of input, keeps returning the end
     /// token.
     pub(super) fn peek(&mut self) -> Result<(Token, SourcePosition)> {
-        while self.needs_more()? {
-            self.fetch()?;
+        while self.needs_more_tokens()? {
+            self.fetch_next_token()?;
         }
         Ok(*self.tokens.front().unwrap_or(&(Token::StreamEnd, self.place)))
     }
@@ -209,7 +209,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Whether more input must be scanned: the next token is only final once it cannot start a simple key.
-    fn needs_more(&mut self) -> Result<bool> {
+    fn needs_more_tokens(&mut self) -> Result<bool> {
         if self.is_done {
             return Ok(false);
         }
@@ -220,35 +220,35 @@ impl<'a> Scanner<'a> {
         Ok(self.keys.front().is_some_and(|key| key.token == self.taken))
     }
 
-    fn fetch(&mut self) -> Result<()> {
+    fn fetch_next_token(&mut self) -> Result<()> {
         self.skip_to_token();
         self.drop_stale_keys()?;
         self.unwind_indent(self.column());
-        let (found, next) = (self.char(0), self.char(1));
+        let (found, next) = (self.peek_char(0), self.peek_char(1));
         let in_block = self.flow_level == 0;
         match found {
-            END => self.end(),
-            '%' if self.place.column == 0 => self.directive(),
-            '-' | '.' if self.is_document_mark() => self.document_mark(found),
-            '-' if is_blank(next) => self.block_entry(),
-            '[' => self.flow_start(Token::FlowSequenceStart),
-            '{' => self.flow_start(Token::FlowMappingStart),
-            ']' => self.flow_end(Token::FlowSequenceEnd),
-            '}' => self.flow_end(Token::FlowMappingEnd),
-            ',' => self.flow_entry(),
-            '?' if !in_block || is_blank(next) => self.key(),
-            ':' if !in_block || is_blank(next) => self.value(),
-            '*' | '&' => self.anchor(found),
-            '!' => self.tag(),
-            '|' | '>' if in_block => self.block_scalar(),
-            '\'' | '"' => self.quoted(found),
-            _ if self.begins_plain(found, next) => self.plain(),
+            END_OF_INPUT => self.scan_stream_end(),
+            '%' if self.place.column == 0 => self.scan_directive(),
+            '-' | '.' if self.is_document_marker() => self.scan_document_marker(found),
+            '-' if is_blank(next) => self.scan_block_entry(),
+            '[' => self.scan_flow_start(Token::FlowSequenceStart),
+            '{' => self.scan_flow_start(Token::FlowMappingStart),
+            ']' => self.scan_flow_end(Token::FlowSequenceEnd),
+            '}' => self.scan_flow_end(Token::FlowMappingEnd),
+            ',' => self.scan_flow_entry(),
+            '?' if !in_block || is_blank(next) => self.scan_key(),
+            ':' if !in_block || is_blank(next) => self.scan_value(),
+            '*' | '&' => self.scan_anchor(found),
+            '!' => self.scan_tag(),
+            '|' | '>' if in_block => self.scan_block_scalar(),
+            '\'' | '"' => self.scan_quoted_scalar(found),
+            _ if self.begins_plain_scalar(found, next) => self.scan_plain_scalar(),
             '\t' => Err(self.error("a tab is not allowed here: indent with spaces")),
             _ => Err(self.error(format!("a value cannot start with `{found}`: quote it"))),
         }
     }
 
-    fn begins_plain(&self, found: char, next: char) -> bool {
+    fn begins_plain_scalar(&self, found: char, next: char) -> bool {
         let is_indicator = matches!(
             found,
             '-' | '?'
@@ -280,10 +280,10 @@ impl<'a> Scanner<'a> {
             // A tab may separate tokens, but not indent a block.
             let allows_tab = self.flow_level > 0 || !self.allows_key;
             self.skip_while(|found| found == ' ' || (found == '\t' && allows_tab));
-            if self.char(0) == '#' {
+            if self.peek_char(0) == '#' {
                 self.skip_line();
             }
-            if !self.line_break() {
+            if !self.skip_line_break() {
                 return;
             }
             if self.flow_level == 0 {
@@ -299,13 +299,13 @@ impl<'a> Scanner<'a> {
             if key.place.line == self.place.line && self.at - key.at <= SIMPLE_KEY_MAX {
                 break;
             }
-            Scanner::check_not_required(*key)?;
+            Scanner::check_key_not_required(*key)?;
             self.keys.pop_front();
         }
         Ok(())
     }
 
-    fn check_not_required(key: SimpleKey) -> Result<()> {
+    fn check_key_not_required(key: SimpleKey) -> Result<()> {
         if key.is_required {
             return Err(key.place.error("missing `:` after this key"));
         }
@@ -331,7 +331,7 @@ impl<'a> Scanner<'a> {
     /// Discards the possible key of this flow level.
     fn drop_key(&mut self) -> Result<()> {
         match self.take_key() {
-            Some(key) => Scanner::check_not_required(key),
+            Some(key) => Scanner::check_key_not_required(key),
             None => Ok(()),
         }
     }
@@ -359,7 +359,7 @@ impl<'a> Scanner<'a> {
         is_deeper
     }
 
-    fn end(&mut self) -> Result<()> {
+    fn scan_stream_end(&mut self) -> Result<()> {
         self.unwind_indent(-1);
         self.drop_key()?;
         self.keys.clear();
@@ -368,7 +368,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    fn document_mark(&mut self, found: char) -> Result<()> {
+    fn scan_document_marker(&mut self, found: char) -> Result<()> {
         self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
@@ -377,37 +377,37 @@ impl<'a> Scanner<'a> {
         } else {
             Token::DocumentEnd
         });
-        self.forward(3);
+        self.advance_chars(3);
         Ok(())
     }
 
-    fn flow_start(&mut self, token: Token) -> Result<()> {
+    fn scan_flow_start(&mut self, token: Token) -> Result<()> {
         self.save_key()?;
         self.flow_level += 1;
         self.allows_key = true;
-        self.push_one(token);
+        self.push_single_char_token(token);
         Ok(())
     }
 
-    fn flow_end(&mut self, token: Token) -> Result<()> {
+    fn scan_flow_end(&mut self, token: Token) -> Result<()> {
         if self.flow_level == 0 {
             return Err(self.error(format!("unmatched `{}`", token.name())));
         }
         self.drop_key()?;
         self.flow_level -= 1;
         self.allows_key = false;
-        self.push_one(token);
+        self.push_single_char_token(token);
         Ok(())
     }
 
-    fn flow_entry(&mut self) -> Result<()> {
+    fn scan_flow_entry(&mut self) -> Result<()> {
         self.allows_key = true;
         self.drop_key()?;
-        self.push_one(Token::FlowEntry);
+        self.push_single_char_token(Token::FlowEntry);
         Ok(())
     }
 
-    fn block_entry(&mut self) -> Result<()> {
+    fn scan_block_entry(&mut self) -> Result<()> {
         if self.flow_level == 0 {
             if !self.allows_key {
                 return Err(self.error("a list item is not allowed here"));
@@ -418,25 +418,25 @@ impl<'a> Scanner<'a> {
         }
         self.allows_key = true;
         self.drop_key()?;
-        self.push_one(Token::BlockEntry);
+        self.push_single_char_token(Token::BlockEntry);
         Ok(())
     }
 
-    fn key(&mut self) -> Result<()> {
+    fn scan_key(&mut self) -> Result<()> {
         if self.flow_level == 0 {
             self.begin_mapping("a key is not allowed here")?;
         }
         self.allows_key = self.flow_level == 0;
         self.drop_key()?;
-        self.push_one(Token::Key);
+        self.push_single_char_token(Token::Key);
         Ok(())
     }
 
-    fn value(&mut self) -> Result<()> {
+    fn scan_value(&mut self) -> Result<()> {
         if let Some(key) = self.take_key() {
             let number = key.token.saturating_sub(self.taken).min(self.tokens.len());
             self.tokens.insert(number, (Token::Key, key.place));
-            if self.flow_level == 0 && self.push_indent(signed(key.place.column)) {
+            if self.flow_level == 0 && self.push_indent(column_to_isize(key.place.column)) {
                 self.tokens.insert(number, (Token::BlockMappingStart, key.place));
             }
             self.allows_key = false;
@@ -446,7 +446,7 @@ impl<'a> Scanner<'a> {
             }
             self.allows_key = self.flow_level == 0;
         }
-        self.push_one(Token::Value);
+        self.push_single_char_token(Token::Value);
         Ok(())
     }
 
@@ -461,78 +461,78 @@ impl<'a> Scanner<'a> {
     }
 
     /// Scans a directive: `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
-    fn directive(&mut self) -> Result<()> {
+    fn scan_directive(&mut self) -> Result<()> {
         self.unwind_indent(-1);
         self.drop_key()?;
         self.allows_key = false;
         let place = self.place;
-        self.forward(1);
-        let name = self.skip_while(is_word);
-        if name.begin == name.end || !is_blank(self.char(0)) {
+        self.advance_chars(1);
+        let name = self.skip_while(is_word_char);
+        if name.begin == name.end || !is_blank(self.peek_char(0)) {
             return Err(self.error("expected a directive name"));
         }
-        self.skip_while(is_white);
-        let token = match self.text(name) {
-            ['Y', 'A', 'M', 'L'] => self.version()?,
-            ['T', 'A', 'G'] => self.tag_handle_directive()?,
+        self.skip_while(is_space_or_tab);
+        let token = match self.span_chars(name) {
+            ['Y', 'A', 'M', 'L'] => self.scan_version_directive()?,
+            ['T', 'A', 'G'] => self.scan_tag_directive()?,
             _ => {
                 self.skip_line();
                 Token::Directive
             }
         };
         self.tokens.push_back((token, place));
-        self.rest_of_line()
+        self.scan_rest_of_line()
     }
 
-    fn version(&mut self) -> Result<Token> {
+    fn scan_version_directive(&mut self) -> Result<Token> {
         let major = self.skip_while(char::is_numeric);
-        let dot = self.char(0);
-        self.forward(1);
+        let dot = self.peek_char(0);
+        self.advance_chars(1);
         let minor = self.skip_while(char::is_numeric);
         let is_number = |span: Span| (1..=3).contains(&(span.end - span.begin));
-        if dot != '.' || !is_number(major) || !is_number(minor) || !is_blank(self.char(0)) {
+        if dot != '.' || !is_number(major) || !is_number(minor) || !is_blank(self.peek_char(0)) {
             return Err(self.error("expected a version such as 1.1"));
         }
-        let digits = self.text(major).iter();
+        let digits = self.span_chars(major).iter();
         let major = digits.fold(0, |all, digit| all * 10 + digit.to_digit(10).unwrap_or_default());
         Ok(Token::Version(major))
     }
 
-    fn tag_handle_directive(&mut self) -> Result<Token> {
-        let handle = self.tag_handle()?;
-        if !is_white(self.char(0)) {
+    fn scan_tag_directive(&mut self) -> Result<Token> {
+        let handle = self.scan_tag_handle()?;
+        if !is_space_or_tab(self.peek_char(0)) {
             return Err(self.error("expected a space after the tag handle"));
         }
-        self.skip_while(is_white);
-        self.uri()?;
-        if !is_blank(self.char(0)) {
+        self.skip_while(is_space_or_tab);
+        self.scan_tag_uri()?;
+        if !is_blank(self.peek_char(0)) {
             return Err(self.error("expected the end of the directive"));
         }
         Ok(Token::TagHandle(handle))
     }
 
     /// Checks that only blanks and a comment follow on the line.
-    fn rest_of_line(&mut self) -> Result<()> {
-        self.skip_while(is_white);
-        if self.char(0) == '#' {
+    fn scan_rest_of_line(&mut self) -> Result<()> {
+        self.skip_while(is_space_or_tab);
+        if self.peek_char(0) == '#' {
             self.skip_line();
         }
-        if self.char(0) != END && !self.line_break() {
+        if self.peek_char(0) != END_OF_INPUT && !self.skip_line_break() {
             return Err(self.error("expected the end of the line"));
         }
         Ok(())
     }
 
-    fn anchor(&mut self, indicator: char) -> Result<()> {
+    fn scan_anchor(&mut self, indicator: char) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
         let place = self.place;
-        self.forward(1);
+        self.advance_chars(1);
         let ends = |found| {
             is_blank(found) || matches!(found, ':' | ',' | '[' | ']' | '{' | '}' | '/' | '.' | '*' | '&')
         };
         let name = self.skip_while(|found| !ends(found));
-        let next = self.char(0);
+        let next = self.peek_char(0);
         let may_follow = is_blank(next) || matches!(next, '?' | ':' | ',' | ']' | '}' | '%' | '@' | '`');
         if name.begin == name.end || !may_follow {
             return Err(self.error(format!("`{indicator}` starts an anchor name: quote the value")));
@@ -546,31 +546,31 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    fn tag(&mut self) -> Result<()> {
+    fn scan_tag(&mut self) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
-        let (place, next) = (self.place, self.char(1));
+        let (place, next) = (self.place, self.peek_char(1));
         let mut handle = Span::default();
         if next == '<' {
-            self.forward(2);
-            self.uri()?;
-            if self.char(0) != '>' {
+            self.advance_chars(2);
+            self.scan_tag_uri()?;
+            if self.peek_char(0) != '>' {
                 return Err(self.error("expected `>` after the tag"));
             }
-            self.forward(1);
+            self.advance_chars(1);
         } else if is_blank(next) {
-            self.forward(1);
+            self.advance_chars(1);
         } else {
             let rest = self.chars.get(self.at + 1..).unwrap_or_default();
             let rest = rest.iter().take_while(|found| !is_blank(**found));
             if rest.into_iter().any(|found| *found == '!') {
-                handle = self.tag_handle()?;
+                handle = self.scan_tag_handle()?;
             } else {
-                self.forward(1);
+                self.advance_chars(1);
             }
-            self.uri()?;
+            self.scan_tag_uri()?;
         }
-        if !is_blank(self.char(0)) {
+        if !is_blank(self.peek_char(0)) {
             return Err(self.error("expected a space after the tag"));
         }
         self.tokens.push_back((Token::Tag(handle), place));
@@ -578,16 +578,16 @@ impl<'a> Scanner<'a> {
     }
 
     /// Scans a tag handle: `!`, `!!` or `!name!`.
-    fn tag_handle(&mut self) -> Result<Span> {
+    fn scan_tag_handle(&mut self) -> Result<Span> {
         let begin = self.at;
-        let is_begun = self.char(0) == '!';
-        self.forward(1);
-        if !is_white(self.char(0)) {
-            self.skip_while(is_word);
-            if self.char(0) != '!' {
+        let is_begun = self.peek_char(0) == '!';
+        self.advance_chars(1);
+        if !is_space_or_tab(self.peek_char(0)) {
+            self.skip_while(is_word_char);
+            if self.peek_char(0) != '!' {
                 return Err(self.error("expected `!`"));
             }
-            self.forward(1);
+            self.advance_chars(1);
         }
         if !is_begun {
             return Err(self.error("a tag must start with `!`"));
@@ -595,12 +595,12 @@ impl<'a> Scanner<'a> {
         Ok(Span { begin, end: self.at })
     }
 
-    fn uri(&mut self) -> Result<()> {
-        let uri = self.skip_while(is_uri);
+    fn scan_tag_uri(&mut self) -> Result<()> {
+        let uri = self.skip_while(is_uri_char);
         if uri.begin == uri.end {
             return Err(self.error("expected a tag name"));
         }
-        let mut escapes = self.text(uri).split(|found| *found == '%').skip(1);
+        let mut escapes = self.span_chars(uri).split(|found| *found == '%').skip(1);
         // A sign is accepted in place of the first digit.
         let is_escape = |text: &[char]| match text {
             [first, second, ..] => {
@@ -615,23 +615,23 @@ impl<'a> Scanner<'a> {
     }
 
     /// Scans a block scalar: the indented lines after `|` or `>`.
-    fn block_scalar(&mut self) -> Result<()> {
+    fn scan_block_scalar(&mut self) -> Result<()> {
         self.allows_key = true;
         self.drop_key()?;
         let place = self.place;
-        self.forward(1);
-        let given = self.block_indicators()?;
-        self.rest_of_line()?;
+        self.advance_chars(1);
+        let given = self.scan_block_indicators()?;
+        self.scan_rest_of_line()?;
         let least = usize::try_from(self.indent + 1).unwrap_or_default().max(1);
         let indent = match given {
             Some(more) => least + more - 1,
-            None => self.block_indentation().max(least),
+            None => self.scan_block_indentation().max(least),
         };
-        self.block_breaks(indent);
-        while self.place.column == indent && self.char(0) != END {
+        self.skip_block_breaks(indent);
+        while self.place.column == indent && self.peek_char(0) != END_OF_INPUT {
             self.skip_line();
-            self.line_break();
-            self.block_breaks(indent);
+            self.skip_line_break();
+            self.skip_block_breaks(indent);
         }
         self.tokens
             .push_back((Token::Scalar(Style::Long, Span::default()), place));
@@ -639,65 +639,65 @@ impl<'a> Scanner<'a> {
     }
 
     /// Scans the chomping indicator (`+` or `-`) and the indentation digit, in any order.
-    fn block_indicators(&mut self) -> Result<Option<usize>> {
+    fn scan_block_indicators(&mut self) -> Result<Option<usize>> {
         let mut given = None;
         let mut has_sign = false;
-        while let found @ ('+' | '-' | '0'..='9') = self.char(0) {
+        while let found @ ('+' | '-' | '0'..='9') = self.peek_char(0) {
             match found.to_digit(10) {
                 Some(digit @ 1..) if given.is_none() => given = usize::try_from(digit).ok(),
                 None if !has_sign => has_sign = true,
                 _ => return Err(self.error("expected an indentation indicator from 1 to 9")),
             }
-            self.forward(1);
+            self.advance_chars(1);
         }
-        if !is_blank(self.char(0)) {
+        if !is_blank(self.peek_char(0)) {
             return Err(self.error("the content of a block scalar must start on the next line"));
         }
         Ok(given)
     }
 
     /// The maximum indentation of the leading empty lines and the first content line.
-    fn block_indentation(&mut self) -> usize {
+    fn scan_block_indentation(&mut self) -> usize {
         let mut most = 0;
         loop {
-            if self.char(0) == ' ' {
-                self.forward(1);
+            if self.peek_char(0) == ' ' {
+                self.advance_chars(1);
                 most = most.max(self.place.column);
-            } else if !self.line_break() {
+            } else if !self.skip_line_break() {
                 return most;
             }
         }
     }
 
     /// Skips empty lines, and the indentation of the next one.
-    fn block_breaks(&mut self, indent: usize) {
+    fn skip_block_breaks(&mut self, indent: usize) {
         loop {
-            while self.place.column < indent && self.char(0) == ' ' {
-                self.forward(1);
+            while self.place.column < indent && self.peek_char(0) == ' ' {
+                self.advance_chars(1);
             }
-            if !self.line_break() {
+            if !self.skip_line_break() {
                 return;
             }
         }
     }
 
-    fn quoted(&mut self, quote: char) -> Result<()> {
+    fn scan_quoted_scalar(&mut self, quote: char) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
         let place = self.place;
-        self.forward(1);
+        self.advance_chars(1);
         let begin = self.at;
-        while self.char(0) != quote || (quote == '\'' && self.char(1) == quote) {
-            match self.char(0) {
-                END => return Err(place.error("missing closing quote")),
-                '\\' if quote == '"' => self.escape()?,
-                '\'' if quote == '\'' => self.forward(2),
-                _ if self.line_break() => self.check_no_document_mark()?,
-                _ => self.forward(1),
+        while self.peek_char(0) != quote || (quote == '\'' && self.peek_char(1) == quote) {
+            match self.peek_char(0) {
+                END_OF_INPUT => return Err(place.error("missing closing quote")),
+                '\\' if quote == '"' => self.scan_escape()?,
+                '\'' if quote == '\'' => self.advance_chars(2),
+                _ if self.skip_line_break() => self.check_no_document_marker()?,
+                _ => self.advance_chars(1),
             }
         }
         let span = Span { begin, end: self.at };
-        self.forward(1);
+        self.advance_chars(1);
         let style = match quote {
             _ if place.line != self.place.line => Style::Long,
             '"' => Style::Double,
@@ -707,30 +707,30 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    fn check_no_document_mark(&self) -> Result<()> {
-        if self.is_document_mark() {
+    fn check_no_document_marker(&self) -> Result<()> {
+        if self.is_document_marker() {
             return Err(self.error("unexpected end of document in a quoted string"));
         }
         Ok(())
     }
 
-    fn escape(&mut self) -> Result<()> {
-        self.forward(1);
-        let digits = match self.char(0) {
+    fn scan_escape(&mut self) -> Result<()> {
+        self.advance_chars(1);
+        let digits = match self.peek_char(0) {
             '0' | 'a' | 'b' | 't' | 'n' | 'v' | 'f' | 'r' | 'e' | ' ' | '\t' | '/' | '"' | '\\' | 'N'
             | '_' | 'L' | 'P' => 0,
             'x' => 2,
             'u' => 4,
             'U' => 8,
-            END => return Ok(()),
-            _ if self.line_break() => return self.check_no_document_mark(),
+            END_OF_INPUT => return Ok(()),
+            _ if self.skip_line_break() => return self.check_no_document_marker(),
             other => {
                 return Err(self.error(format!(
                     "unknown escape sequence `\\{other}`: use `\\\\` or single quotes"
                 )));
             }
         };
-        self.forward(1);
+        self.advance_chars(1);
         let code = self.chars.get(self.at..self.at + digits).unwrap_or_default();
         let number = code.iter().try_fold(0_u32, |all, digit| {
             let digit = digit.to_digit(16)?;
@@ -740,26 +740,26 @@ impl<'a> Scanner<'a> {
         if !is_char {
             return Err(self.error(format!("expected {digits} hexadecimal digits")));
         }
-        self.forward(digits);
+        self.advance_chars(digits);
         Ok(())
     }
 
     /// Scans a plain (unquoted) scalar, which may continue on the following lines.
-    fn plain(&mut self) -> Result<()> {
+    fn scan_plain_scalar(&mut self) -> Result<()> {
         self.save_key()?;
         self.allows_key = false;
         let (place, begin) = (self.place, self.at);
         let mut span = Span { begin, end: begin };
         let mut is_long = false;
-        while self.char(0) != '#' {
-            let part = self.plain_part();
+        while self.peek_char(0) != '#' {
+            let part = self.scan_plain_segment();
             if part.begin == part.end {
                 break;
             }
             self.allows_key = false;
             span.end = part.end;
             is_long = self.place.line != place.line;
-            let may_go_on = self.plain_blanks();
+            let may_go_on = self.skip_plain_blanks();
             if !may_go_on || (self.flow_level == 0 && self.column() <= self.indent) {
                 break;
             }
@@ -772,64 +772,64 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    fn plain_part(&mut self) -> Span {
+    fn scan_plain_segment(&mut self) -> Span {
         let begin = self.at;
         let in_flow = self.flow_level > 0;
         loop {
-            let (found, next) = (self.char(0), self.char(1));
+            let (found, next) = (self.peek_char(0), self.peek_char(1));
             let is_colon =
                 found == ':' && (is_blank(next) || (in_flow && matches!(next, ',' | '[' | ']' | '{' | '}')));
             if is_blank(found) || is_colon || (in_flow && matches!(found, ',' | '?' | '[' | ']' | '{' | '}'))
             {
                 return Span { begin, end: self.at };
             }
-            self.forward(1);
+            self.advance_chars(1);
         }
     }
 
     /// Skips the blanks within a plain scalar. Returns false if the scalar cannot continue after them.
-    fn plain_blanks(&mut self) -> bool {
-        let blanks = self.skip_while(is_white);
-        if !self.line_break() {
+    fn skip_plain_blanks(&mut self) -> bool {
+        let blanks = self.skip_while(is_space_or_tab);
+        if !self.skip_line_break() {
             return blanks.begin != blanks.end;
         }
         self.allows_key = true;
         loop {
             // Three dashes end a plain scalar, regardless of what follows.
             if self.chars.get(self.at..self.at + 3) == Some(&['-'; 3]) && self.place.column == 0
-                || self.is_document_mark()
+                || self.is_document_marker()
             {
                 return false;
             }
             self.skip_while(|found| found == ' ');
             if self.column() > self.indent {
-                self.skip_while(is_white);
+                self.skip_while(is_space_or_tab);
             }
-            if !self.line_break() {
+            if !self.skip_line_break() {
                 return true;
             }
         }
     }
 
     /// True at `---` or `...` at the beginning of a line.
-    fn is_document_mark(&self) -> bool {
+    fn is_document_marker(&self) -> bool {
         let mark = self.chars.get(self.at..self.at + 3);
         let is_mark = mark == Some(&['-'; 3]) || mark == Some(&['.'; 3]);
-        self.place.column == 0 && is_mark && is_blank(self.char(3))
+        self.place.column == 0 && is_mark && is_blank(self.peek_char(3))
     }
 
     /// The character `ahead` positions after the current one.
-    fn char(&self, ahead: usize) -> char {
-        self.chars.get(self.at + ahead).copied().unwrap_or(END)
+    fn peek_char(&self, ahead: usize) -> char {
+        self.chars.get(self.at + ahead).copied().unwrap_or(END_OF_INPUT)
     }
 
-    fn forward(&mut self, count: usize) {
+    fn advance_chars(&mut self, count: usize) {
         for _ in 0..count {
             let Some(&found) = self.chars.get(self.at) else {
                 return;
             };
             self.at += 1;
-            if is_break(found) && !(found == '\r' && matches!(self.char(0), '\n' | END)) {
+            if is_line_break(found) && !(found == '\r' && matches!(self.peek_char(0), '\n' | END_OF_INPUT)) {
                 self.place.line += 1;
                 self.place.column = 0;
             } else if found != '\u{feff}' {
@@ -839,12 +839,12 @@ impl<'a> Scanner<'a> {
     }
 
     /// Skips a line break, if there is one at the current position.
-    fn line_break(&mut self) -> bool {
-        let found = self.char(0);
-        if !is_break(found) {
+    fn skip_line_break(&mut self) -> bool {
+        let found = self.peek_char(0);
+        if !is_line_break(found) {
             return false;
         }
-        self.forward(if found == '\r' && self.char(1) == '\n' {
+        self.advance_chars(if found == '\r' && self.peek_char(1) == '\n' {
             2
         } else {
             1
@@ -858,8 +858,8 @@ impl<'a> Scanner<'a> {
 
     fn skip_while(&mut self, wanted: impl Fn(char) -> bool) -> Span {
         let begin = self.at;
-        while self.char(0) != END && wanted(self.char(0)) {
-            self.forward(1);
+        while self.peek_char(0) != END_OF_INPUT && wanted(self.peek_char(0)) {
+            self.advance_chars(1);
         }
         Span { begin, end: self.at }
     }
@@ -869,13 +869,13 @@ impl<'a> Scanner<'a> {
     }
 
     /// Adds a token of one character.
-    fn push_one(&mut self, token: Token) {
+    fn push_single_char_token(&mut self, token: Token) {
         self.push(token);
-        self.forward(1);
+        self.advance_chars(1);
     }
 
     fn column(&self) -> isize {
-        signed(self.place.column)
+        column_to_isize(self.place.column)
     }
 
     fn error(&self, why: impl Into<String>) -> PositionedError {
@@ -883,6 +883,6 @@ impl<'a> Scanner<'a> {
     }
 }
 
-fn signed(column: usize) -> isize {
+fn column_to_isize(column: usize) -> isize {
     isize::try_from(column).unwrap_or(isize::MAX)
 }

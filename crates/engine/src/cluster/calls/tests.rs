@@ -1,6 +1,6 @@
 //! Encoding of calls and responses: round trips, malformed bytes, and calls from newer versions.
 
-use raft::{Incarnation, Space};
+use raft::{DiskSpaceLevel, Incarnation};
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 
@@ -26,7 +26,7 @@ fn calls_round_trip() {
 
 #[test]
 fn replies_round_trip() {
-    for reply in replies() {
+    for reply in sample_replies() {
         assert_eq!(CallReply::decode(&reply.encode()), Ok(reply));
     }
 }
@@ -35,7 +35,7 @@ fn replies_round_trip() {
 fn corrupt_calls_and_replies_are_rejected_without_panic() {
     for seed in 0..2_000 {
         let mut random = StdRng::seed_from_u64(seed);
-        let replies = replies();
+        let replies = sample_replies();
         let mut bytes = replies[random.random_range(0..replies.len())].encode();
         for _ in 0..random.random_range(1..4) {
             let place = random.random_range(0..bytes.len());
@@ -81,11 +81,11 @@ fn unknown_call_is_distinguished_from_malformed_call() {
     .encode_to_vec();
     assert_eq!(
         CallReply::decode(&newer),
-        Ok(CallReply::rejected(CallRejectionReason::Unavailable, "because"))
+        Ok(CallReply::rejection(CallRejectionReason::Unavailable, "because"))
     );
 }
 
-fn replies() -> Vec<CallReply> {
+fn sample_replies() -> Vec<CallReply> {
     let at = EntryId {
         term: Term(3),
         index: Index(8),
@@ -100,7 +100,7 @@ fn replies() -> Vec<CallReply> {
     ];
     let mut replies: Vec<CallReply> = whys
         .into_iter()
-        .map(|why| CallReply::rejected(why, "a sentence"))
+        .map(|why| CallReply::rejection(why, "a sentence"))
         .collect();
     replies.extend([
         CallReply::Done(MembershipChange::default()),
@@ -117,7 +117,7 @@ fn replies() -> Vec<CallReply> {
         CallReply::Status(Box::new(StatusReport {
             identity: identity(),
             status: status(),
-            space: Space::Critical,
+            space: DiskSpaceLevel::Critical,
             failure: Some("the log: a sync failed".to_owned()),
             warnings: vec!["two processes run as node 2".to_owned()],
             notices: vec!["a certificate ends".to_owned()],
@@ -182,7 +182,7 @@ fn status() -> Status {
         in_snapshot: true,
         active: true,
         suspect: true,
-        space: Space::Low,
+        space: DiskSpaceLevel::Low,
     };
     Status {
         term: Term(3),

@@ -38,10 +38,10 @@ fn wrong_or_missing_token_is_reported_before_parsing() {
         (unset.clone(), set.clone(), HandshakeRejection::TokenMissing),
         (set, unset, HandshakeRejection::TokenUnset),
     ];
-    for (caller, door, expected) in cases {
+    for (caller, server, expected) in cases {
         let (verdict, answer) = run_handshake(
             &caller,
-            &door,
+            &server,
             CallerKind::Member,
             &node(1),
             ExpectedPeer::default(),
@@ -304,14 +304,14 @@ fn run_handshake(
     kind: CallerKind,
     caller: &Identity,
     target: ExpectedPeer,
-    door: &Identity,
+    server: &Identity,
 ) -> (HandshakeResult, Result<(u32, Identity), HandshakeError>) {
     let challenge = fresh_nonce();
     let (hello, caller) = ClientHandshake::respond(caller_token, challenge, kind, caller, target);
     let Frame::Hello(proof, hello) = round_trip(&hello) else {
         panic!("not a hello")
     };
-    let verdict = verify(door_token, door, &challenge, &proof, &hello);
+    let verdict = verify(door_token, server, &challenge, &proof, &hello);
     let answer = caller.verify(round_trip(&verdict.reply));
     (verdict, answer)
 }

@@ -66,7 +66,7 @@ fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, FrameTooLong> {
 mod tests {
     use super::*;
 
-    fn stream(frames: &[&[u8]]) -> Vec<u8> {
+    fn encode_frames(frames: &[&[u8]]) -> Vec<u8> {
         let mut out = Vec::new();
         for frame in frames {
             out.extend_from_slice(&(frame.len() as u32).to_be_bytes());
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn frames_decode_at_any_split() {
         let sent: [&[u8]; 5] = [b"one", b"", b"three", &[7; 300], b""];
-        let bytes = stream(&sent);
+        let bytes = encode_frames(&sent);
         for size in 1..=bytes.len() {
             let mut frames = LinkFrameDecoder::default();
             let mut received = Vec::new();

@@ -16,8 +16,8 @@ use super::super::failures::FailureLogLimiter;
 use super::super::identity::PeerIdentity;
 use super::super::limits::CHUNK_BYTES;
 use super::super::peer::Peer;
-use super::super::server::Exchange;
-use super::super::stream::{StreamError, capacity, next_chunk, send_all};
+use super::super::server::PeerRequestExchange;
+use super::super::stream::{StreamError, next_chunk, send_all, wait_for_send_capacity};
 use super::super::transport::Transport;
 use super::frames::LinkFrameDecoder;
 use super::outbound;
@@ -68,7 +68,7 @@ pub struct LinkCounts {
 
 /// State of a link, for metrics and the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LinkView {
+pub struct LinkStatus {
     /// The kind of frames that the link carries.
     pub kind: LinkKind,
     /// The node at the other end.
@@ -94,7 +94,7 @@ pub(super) enum LinkEndReason {
 
 impl fmt::Debug for Links {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Links").field(&self.views()).finish()
+        f.debug_tuple("Links").field(&self.link_statuses()).finish()
     }
 }
 
@@ -113,7 +113,7 @@ impl Links {
             counts: LinkCounts::default(),
             malformed: FailureLogLimiter::new(),
         });
-        transport.attach(&hub);
+        transport.attach_links(&hub);
         Links(hub)
     }
 
@@ -131,8 +131,8 @@ impl Links {
     /// A link that is still being established could contain frames that were sent during the suspension. It records the
     /// reset count from before its peer could send anything. If the count has changed, the link is not established.
     pub fn reset(&self, kind: LinkKind) {
-        self.0.epoch_of(kind).fetch_add(1, Ordering::SeqCst);
-        let open = self.0.open();
+        self.0.epoch_counter(kind).fetch_add(1, Ordering::SeqCst);
+        let open = self.0.lock_open_links();
         for link in open.values().filter(|link| link.kind() == kind) {
             self.0.counts.late.fetch_add(1, Ordering::Relaxed);
             link.close();
@@ -145,10 +145,10 @@ impl Links {
     }
 
     /// The established links, by kind and peer.
-    pub fn views(&self) -> Vec<LinkView> {
-        let open = self.0.open();
+    pub fn link_statuses(&self) -> Vec<LinkStatus> {
+        let open = self.0.lock_open_links();
         open.values()
-            .map(|link| LinkView {
+            .map(|link| LinkStatus {
                 kind: link.kind(),
                 peer: link.peer(),
                 id: link.id(),
@@ -162,27 +162,27 @@ impl Links {
         self,
         from: Arc<PeerIdentity>,
         kind: LinkKind,
-        (request, mut respond): Exchange,
+        (request, mut respond): PeerRequestExchange,
     ) {
         let hub = &*self.0;
         // Both values are read before responding, because the caller sends nothing until it has the response.
         let epoch = hub.epoch(kind);
-        let Some(peer) = hub.caller(&from) else {
+        let Some(peer) = hub.calling_member(&from) else {
             return reject_link(respond);
         };
         let mut renewal = peer.watch_reconnects();
         let Ok(mut stream) = respond.send_response(Response::new(()), false) else {
             return;
         };
-        let link = hub.link(kind, peer.id(), epoch);
+        let link = hub.create_link(kind, peer.id(), epoch);
         let mut body = request.into_body();
         let end = tokio::select! {
             biased;
             end = hub.run_link(&link, &mut body, &mut stream) => end,
-            () = peer.left() => LinkEndReason::Closed,
+            () = peer.wait_until_left() => LinkEndReason::Closed,
             // The peer did not respond to pings, or it has a new address.
             _ = renewal.changed() => LinkEndReason::Closed,
-            () = hub.shutdown.begun() => LinkEndReason::Closed,
+            () = hub.shutdown.wait_for_signal() => LinkEndReason::Closed,
         };
         hub.record_end(&link, &end);
         stream.send_reset(end.reason());
@@ -219,7 +219,7 @@ impl LinkHub {
     ) {
         let own = self.transport.own_id();
         for peer in members.filter(|peer| own < peer.id()) {
-            if peer.begin_links() {
+            if peer.try_claim_link_start() {
                 for kind in LinkKind::ALL {
                     self.shutdown.spawn_while_running(outbound::maintain_link(
                         self.clone(),
@@ -232,13 +232,13 @@ impl LinkHub {
     }
 
     /// The calling member, if its incarnation is current and it is the side that must connect.
-    fn caller(&self, from: &PeerIdentity) -> Option<Arc<Peer>> {
+    fn calling_member(&self, from: &PeerIdentity) -> Option<Arc<Peer>> {
         let peer = self.transport.member(from.identity.node_id)?;
         let is_it = peer.incarnation() == from.identity.incarnation && peer.id() < self.transport.own_id();
         is_it.then_some(peer)
     }
 
-    fn epoch_of(&self, kind: LinkKind) -> &AtomicU64 {
+    fn epoch_counter(&self, kind: LinkKind) -> &AtomicU64 {
         let [distro, forward] = &self.epochs;
         match kind {
             LinkKind::Distro => distro,
@@ -248,12 +248,12 @@ impl LinkHub {
 
     /// Number of resets of this kind so far.
     pub(super) fn epoch(&self, kind: LinkKind) -> u64 {
-        self.epoch_of(kind).load(Ordering::SeqCst)
+        self.epoch_counter(kind).load(Ordering::SeqCst)
     }
 
     /// Creates a link that is not established yet. `epoch` must have been read before the peer could send anything on
     /// it.
-    pub(super) fn link(&self, kind: LinkKind, peer: NodeId, epoch: u64) -> Link {
+    pub(super) fn create_link(&self, kind: LinkKind, peer: NodeId, epoch: u64) -> Link {
         let id = self.newest.fetch_add(1, Ordering::Relaxed) + 1;
         Link::new(LinkId(id), kind, peer, epoch)
     }
@@ -270,7 +270,7 @@ impl LinkHub {
         };
         tokio::select! {
             biased;
-            () = link.closing() => LinkEndReason::Closed,
+            () = link.wait_until_closing() => LinkEndReason::Closed,
             end = self.read(link, body) => end,
             end = self.write(link, stream) => end,
         }
@@ -281,7 +281,7 @@ impl LinkHub {
     async fn establish(&self, link: &Link) -> Option<EstablishedLink<'_>> {
         while let Some(older) = self.try_register(link)? {
             older.close();
-            older.ended().await;
+            older.wait_until_ended().await;
         }
         self.counts.opened.fetch_add(1, Ordering::Relaxed);
         debug!(?link, "established peer link");
@@ -290,7 +290,8 @@ impl LinkHub {
             hub: self,
             link: link.clone(),
         };
-        self.service.opened(link.kind(), link.peer(), link.clone());
+        self.service
+            .on_link_opened(link.kind(), link.peer(), link.clone());
         Some(stands)
     }
 
@@ -299,7 +300,7 @@ impl LinkHub {
     #[expect(clippy::option_option, reason = "one caller, next to it")]
     fn try_register(&self, link: &Link) -> Option<Option<Link>> {
         let place = (link.kind(), link.peer());
-        let mut open = self.open();
+        let mut open = self.lock_open_links();
         // Checked under the lock: any later reset will find the link among the open ones.
         if self.epoch(link.kind()) != link.0.epoch {
             return None;
@@ -339,18 +340,18 @@ impl LinkHub {
     }
 
     fn deliver(&self, link: &Link, frame: Bytes) -> Result<(), LinkEndReason> {
-        self.check(link)?;
+        self.check_link_usable(link)?;
         self.counts.received.fetch_add(1, Ordering::Relaxed);
         self.counts
             .received_bytes
             .fetch_add(frame.len() as u64, Ordering::Relaxed);
         self.service
-            .received(link.kind(), link.peer(), link.id(), frame)
+            .on_frame_received(link.kind(), link.peer(), link.id(), frame)
             .map_err(|MalformedFrame(why)| LinkEndReason::Malformed(why))
     }
 
     /// IMPORTANT: the order of the two checks matters, see [`Links::reset`].
-    fn check(&self, link: &Link) -> Result<(), LinkEndReason> {
+    fn check_link_usable(&self, link: &Link) -> Result<(), LinkEndReason> {
         if self.service.was_suspended(link.kind()) {
             return Err(LinkEndReason::Late);
         }
@@ -368,10 +369,10 @@ impl LinkHub {
             queue.wait_non_empty().await;
             // Frames stay in the queue until the stream has capacity: the queue enforces the limit, and queued frames
             // can still be dropped.
-            if let Err(error) = capacity(stream, CHUNK_BYTES).await {
+            if let Err(error) = wait_for_send_capacity(stream, CHUNK_BYTES).await {
                 return error.into();
             }
-            if let Err(end) = self.check(link) {
+            if let Err(end) = self.check_link_usable(link) {
                 return end;
             }
             let taken = queue.take(&mut frames, CHUNK_BYTES);
@@ -409,7 +410,7 @@ impl LinkHub {
         }
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<(LinkKind, NodeId), Link>> {
+    fn lock_open_links(&self) -> MutexGuard<'_, BTreeMap<(LinkKind, NodeId), Link>> {
         self.open.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
@@ -425,9 +426,11 @@ impl Drop for EstablishedLink<'_> {
     fn drop(&mut self) {
         let link = &self.link;
         link.close();
-        self.hub.service.closed(link.kind(), link.peer(), link.id());
+        self.hub
+            .service
+            .on_link_closed(link.kind(), link.peer(), link.id());
         // Removed last, so that `opened` of the next link is called after `closed` of this one.
-        self.hub.open().remove(&(link.kind(), link.peer()));
+        self.hub.lock_open_links().remove(&(link.kind(), link.peer()));
         link.0.ended.cancel();
     }
 }

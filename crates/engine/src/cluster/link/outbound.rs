@@ -20,7 +20,7 @@ use crate::clock;
 pub(super) async fn maintain_link(hub: Arc<LinkHub>, peer: Arc<Peer>, kind: LinkKind) {
     tokio::select! {
         () = redial_loop(&hub, &peer, kind) => {}
-        () = peer.left() => {}
+        () = peer.wait_until_left() => {}
     }
 }
 
@@ -31,7 +31,14 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
         let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
         // Read before the peer can send anything, as `Links::reset` requires.
         let epoch = hub.epoch(kind);
-        match dial(&peer.address(), peer.credentials(), peer.target(), DIAL_TIMEOUT).await {
+        match dial(
+            &peer.address(),
+            peer.credentials(),
+            peer.expected_identity(),
+            DIAL_TIMEOUT,
+        )
+        .await
+        {
             // The raft connections to the same peer already log the reason.
             Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => run_outbound_link(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
@@ -65,7 +72,7 @@ async fn run_outbound_link(
         send, mut connection, ..
     } = dialled;
     let pings = connection.ping_pong();
-    let link = hub.link(kind, peer, epoch);
+    let link = hub.create_link(kind, peer, epoch);
     let talk = async {
         // Kept until the end: HTTP/2 closes a connection that has no handles left.
         let (_send, response, mut stream) = match open_stream(send, kind.path()).await {

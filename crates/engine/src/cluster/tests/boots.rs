@@ -6,7 +6,7 @@ use crate::cluster::*;
 use crate::shutdown::Shutdown;
 use raft::{Boot, NodeId};
 
-fn process(boot: u64, process: u64) -> Identity {
+fn process_identity(boot: u64, process: u64) -> Identity {
     Identity {
         boot: Boot(boot),
         process,
@@ -15,7 +15,7 @@ fn process(boot: u64, process: u64) -> Identity {
     }
 }
 
-async fn rejection_for(to: &TestNode, identity: &Identity) -> Option<HandshakeRejection> {
+async fn handshake_rejection(to: &TestNode, identity: &Identity) -> Option<HandshakeRejection> {
     let credentials = Credentials::new(to.token.clone(), CallerKind::Member, identity.clone());
     match dial(
         &to.address.to_string(),
@@ -35,40 +35,47 @@ async fn rejection_for(to: &TestNode, identity: &Identity) -> Option<HandshakeRe
 }
 
 #[tokio::test]
-async fn copy_is_rejected_while_original_responds() {
+async fn cloned_node_is_rejected_while_original_responds() {
     let node = TestNode::start(1);
     let original = Shutdown::new();
-    let _connection = connect_authenticated(&node, &process(5, 0xa), &original).await;
+    let _connection = connect_authenticated(&node, &process_identity(5, 0xa), &original).await;
     // A process that was started later on a copy of the data directory can have a higher boot number, but is still
     // rejected.
-    for copy in [process(5, 0xb), process(6, 0xb), process(4, 0xb)] {
-        let refused = rejection_for(&node, &copy).await;
+    for copy in [
+        process_identity(5, 0xb),
+        process_identity(6, 0xb),
+        process_identity(4, 0xb),
+    ] {
+        let refused = handshake_rejection(&node, &copy).await;
         assert!(
             matches!(&refused, Some(HandshakeRejection::Twice { node: NodeId(2), boot: Boot(5), address, .. }) if address == "copy:9848"),
             "{refused:?}"
         );
     }
     let (caller, why) = node
-        .wait_for("a refusal", |event| match event {
+        .wait_for_event("a refusal", |event| match event {
             PeerEvent::TurnedAway(caller, _, why) => Some((caller, why)),
             _ => None,
         })
         .await;
-    let told = warning(&caller, &why).expect("a warning");
-    assert!(told.contains("two processes are running as node 2"), "{told}");
-    assert!(told.contains("Do not remove node 2"), "{told}");
+    let reported = boot_conflict_warning(&caller, &why).expect("a warning");
+    assert!(
+        reported.contains("two processes are running as node 2"),
+        "{reported}"
+    );
+    assert!(reported.contains("Do not remove node 2"), "{reported}");
     // The original process can always open additional connections.
-    assert_eq!(rejection_for(&node, &process(5, 0xa)).await, None);
+    assert_eq!(handshake_rejection(&node, &process_identity(5, 0xa)).await, None);
 }
 
 #[tokio::test]
-async fn restarted_node_is_accepted_and_stale_copy_is_rejected() {
+async fn restarted_node_is_accepted_and_stale_data_directory_is_rejected() {
     let node = TestNode::start(1);
     for (boot, number) in [(5, 0xa), (6, 0xb)] {
         let running = Shutdown::new();
-        let _connection = connect_authenticated(&node, &process(boot, number), &running).await;
+        let _connection = connect_authenticated(&node, &process_identity(boot, number), &running).await;
         running.begin();
-        running.drained(TEST_TIMEOUT).await;
+        running.wait_for_tasks(TEST_TIMEOUT).await;
     }
     for (boot, number) in [(5, 0xa), (6, 0xc), (1, 0xc)] {
         let expected = HandshakeRejection::OldCopy {
@@ -76,28 +83,34 @@ async fn restarted_node_is_accepted_and_stale_copy_is_rejected() {
             boot: Boot(boot),
             seen: Boot(6),
         };
-        assert_eq!(rejection_for(&node, &process(boot, number)).await, Some(expected));
+        assert_eq!(
+            handshake_rejection(&node, &process_identity(boot, number)).await,
+            Some(expected)
+        );
     }
-    assert_eq!(rejection_for(&node, &process(7, 0xd)).await, None);
+    assert_eq!(handshake_rejection(&node, &process_identity(7, 0xd)).await, None);
 }
 
 /// A node that runs on a copy of its data directory from before the other members joined does not know them, so it only
 /// learns of the problem when they connect to it.
 #[tokio::test]
-async fn node_on_stale_copy_is_notified_by_callers() {
+async fn node_with_stale_data_directory_is_notified_by_callers() {
     let (member, mut setup) = (TestNode::start(1), TestNodeConfig::new(2));
     let running = Shutdown::new();
-    let _connection = connect_authenticated(&member, &process(5, 0xa), &running).await;
+    let _connection = connect_authenticated(&member, &process_identity(5, 0xa), &running).await;
     running.begin();
-    running.drained(TEST_TIMEOUT).await;
-    setup.identity = process(2, 0xb);
-    let old = TestNode::with(setup);
+    running.wait_for_tasks(TEST_TIMEOUT).await;
+    setup.identity = process_identity(2, 0xb);
+    let old = TestNode::start_with_config(setup);
     member
         .transport
         .set_members(&membership(&[member.member(), old.member()]));
-    let told = |event| match event {
+    let reported = |event| match event {
         PeerEvent::IsOldCopy(by, seen) => Some((by, seen)),
         _ => None,
     };
-    assert_eq!(old.wait_for("being told", told).await, (NodeId(1), Boot(5)));
+    assert_eq!(
+        old.wait_for_event("being told", reported).await,
+        (NodeId(1), Boot(5))
+    );
 }

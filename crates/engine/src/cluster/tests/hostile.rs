@@ -96,7 +96,7 @@ async fn failed_handshake_closes_connection() {
 
 #[tokio::test]
 async fn non_http2_data_closes_connection() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     for garbage in [
         &b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"[..],
         &[0x16, 3, 1, 0, 5, 1, 0, 0, 1, 3],
@@ -115,9 +115,13 @@ async fn non_http2_data_closes_connection() {
 /// Malformed data closes the stream. Earlier messages are processed, and other streams continue.
 #[tokio::test]
 async fn malformed_data_closes_only_its_stream() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     let mut good = BytesMut::new();
-    encode(&message_of(&identity(7), raft::Body::TimeoutNow), &mut good).unwrap();
+    encode(
+        &message_from_sender(&identity(7), raft::Body::TimeoutNow),
+        &mut good,
+    )
+    .unwrap();
     let in_the_name_of_another = {
         let mut out = BytesMut::new();
         encode(&first.heartbeat(1), &mut out).unwrap();
@@ -129,7 +133,7 @@ async fn malformed_data_closes_only_its_stream() {
             boot: Boot(2),
             ..identity(7)
         };
-        encode(&message_of(&later, raft::Body::TimeoutNow), &mut out).unwrap();
+        encode(&message_from_sender(&later, raft::Body::TimeoutNow), &mut out).unwrap();
         out
     };
     let bad: [&[u8]; 4] = [
@@ -183,7 +187,7 @@ async fn unknown_message_kinds_are_ignored_and_counted() {
     bytes.extend_from_slice(&(head.len() as u32 + 4).to_be_bytes());
     bytes.extend_from_slice(&(head.len() as u32).to_be_bytes());
     bytes.extend_from_slice(&head);
-    let known = message_of(&sender, raft::Body::TimeoutNow);
+    let known = message_from_sender(&sender, raft::Body::TimeoutNow);
     encode(&known, &mut bytes).unwrap();
     stream.send_data(bytes.freeze(), false).unwrap();
     assert_eq!(node.receive(NodeId(7), 1).await, [known]);
@@ -209,7 +213,7 @@ async fn joiner_and_operator_cannot_open_raft_stream() {
 /// HTTP/2 rapid reset: ten thousand requests, each cancelled immediately.
 #[tokio::test]
 async fn rapid_reset_does_not_affect_other_callers() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     let mut taken_back = 0;
     while taken_back < 10_000 {
         let mut send = connect_unauthenticated(second.address, &first.shutdown).await;

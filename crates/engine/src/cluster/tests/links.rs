@@ -27,7 +27,7 @@ async fn each_member_pair_has_one_link_per_kind() {
     let mut links = Vec::new();
     for linked in &nodes {
         for _ in 0..4 {
-            let link = linked.wait_for("a link", |told| match told {
+            let link = linked.wait_for_event("a link", |reported| match reported {
                 LinkEvent::Opened(_, _, link) => Some(link),
                 _ => None,
             });
@@ -41,7 +41,7 @@ async fn each_member_pair_has_one_link_per_kind() {
     for linked in &nodes {
         let mut heard = Vec::new();
         while heard.len() < 4 {
-            let frame = linked.wait_for("a frame", |told| match told {
+            let frame = linked.wait_for_event("a frame", |reported| match reported {
                 LinkEvent::Received(_, _, frame) => Some(frame),
                 _ => None,
             });
@@ -58,7 +58,7 @@ async fn each_member_pair_has_one_link_per_kind() {
             .into_iter()
             .flat_map(|kind| peers().map(move |peer| format!("{kind:?} from {peer} to {}", linked.node.id)));
         assert_eq!(heard, expected.collect::<Vec<_>>());
-        assert_eq!(linked.links().views().len(), 4);
+        assert_eq!(linked.links().link_statuses().len(), 4);
         assert_eq!(linked.links().counts().opened.load(Ordering::Relaxed), 4);
     }
 }
@@ -81,8 +81,8 @@ async fn frames_of_any_size_arrive_in_order_in_both_directions() {
         here.send(frame.clone()).unwrap();
         there.send(frame.clone()).unwrap();
     }
-    assert!(pair.second.frames(there, frames.len()).await == frames);
-    assert!(pair.first.frames(here, frames.len()).await == frames);
+    assert!(pair.second.receive_frames(there, frames.len()).await == frames);
+    assert!(pair.first.receive_frames(here, frames.len()).await == frames);
     assert_eq!((here.queued_bytes(), there.queued_bytes()), (0, 0));
 }
 
@@ -102,14 +102,19 @@ async fn full_link_returns_error_and_blocks_no_other() {
     }
     assert!(here.queued_bytes() <= 8 << 20, "{} bytes", here.queued_bytes());
     pair.here[&Distro].send("past it".into()).unwrap();
-    assert_eq!(pair.second.frames(&pair.there[&Distro], 1).await, ["past it"]);
+    assert_eq!(
+        pair.second.receive_frames(&pair.there[&Distro], 1).await,
+        ["past it"]
+    );
     pair.second.notes.block_frames(None);
-    // Earlier `wait_for` calls have already consumed some of the events.
-    let last = pair.second.wait_for("the last frame", |told| match told {
-        LinkEvent::Received(Forward, _, frame) if frame == numbered_frame(taken - 1) => Some(()),
-        LinkEvent::Closed(..) => panic!("it closed"),
-        _ => None,
-    });
+    // Earlier `wait_for_event` calls have already consumed some of the events.
+    let last = pair
+        .second
+        .wait_for_event("the last frame", |reported| match reported {
+            LinkEvent::Received(Forward, _, frame) if frame == numbered_frame(taken - 1) => Some(()),
+            LinkEvent::Closed(..) => panic!("it closed"),
+            _ => None,
+        });
     last.await;
     let received = pair.second.links().counts().received.load(Ordering::Relaxed);
     assert_eq!(received, taken as u64 + 1);
@@ -137,7 +142,7 @@ async fn malformed_frame_closes_only_its_link() {
         for frame in ["good", "nonsense", "never told"] {
             here.send(frame.into()).unwrap();
         }
-        assert_eq!(pair.second.frames(there, 1).await, ["good"]);
+        assert_eq!(pair.second.receive_frames(there, 1).await, ["good"]);
         pair.wait_for_reconnect(Forward).await;
         let counted = pair.second.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
@@ -146,7 +151,7 @@ async fn malformed_frame_closes_only_its_link() {
         let counted = pair.first.links().counts().malformed.load(Ordering::Relaxed);
         assert_eq!(counted, round);
     }
-    assert_eq!(pair.first.links().views()[0].id, pair.here[&Distro].id());
+    assert_eq!(pair.first.links().link_statuses()[0].id, pair.here[&Distro].id());
 }
 
 #[tokio::test]
@@ -158,7 +163,7 @@ async fn oversized_frame_closes_link() {
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02ok\x04\0\0\x01"), false)
         .unwrap();
-    assert_eq!(node.frames(&link, 1).await, ["ok"]);
+    assert_eq!(node.receive_frames(&link, 1).await, ["ok"]);
     node.closed(&link).await;
     let error = response
         .into_body()
@@ -177,7 +182,7 @@ async fn newer_link_replaces_older_link() {
     let (older, _stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     let older_link = node.opened(Forward, NodeId(1)).await;
     let (_newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
-    match node.next("the end of the older one").await {
+    match node.next_event("the end of the older one").await {
         LinkEvent::Closed(Forward, NodeId(1), id) => assert_eq!(id, older_link.id()),
         other => panic!("{other:?}"),
     }
@@ -187,7 +192,7 @@ async fn newer_link_replaces_older_link() {
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
-    assert_eq!(node.frames(&newer_link, 1).await, ["ok"]);
+    assert_eq!(node.receive_frames(&newer_link, 1).await, ["ok"]);
     assert_eq!(older_link.send(Bytes::new()), Err(FrameRejected));
 }
 
@@ -205,10 +210,10 @@ async fn only_member_with_lower_id_may_open_link() {
     }
     for kind in [CallerKind::Joiner, CallerKind::Operator] {
         let credentials = Credentials::new(node.node.token.clone(), kind, identity(1));
-        let (response, _stream) = request_link_as(&node, &credentials, DISTRO_PATH).await;
+        let (response, _stream) = request_link_with_credentials(&node, &credentials, DISTRO_PATH).await;
         assert_eq!(response.headers()["grpc-status"], "12");
     }
-    assert!(node.links().views().is_empty());
+    assert!(node.links().link_statuses().is_empty());
 }
 
 /// Frames that were already read or buffered when a link is reset are not delivered; the next link works.
@@ -225,12 +230,12 @@ async fn reset_discards_buffered_frames() {
         for _ in 0..100 {
             sender[&Forward].send("waits".into()).unwrap();
         }
-        assert_eq!(receiver.frames(&link[&Forward], 1).await, ["handed on"]);
+        assert_eq!(receiver.receive_frames(&link[&Forward], 1).await, ["handed on"]);
         // The first frame is being handled by the service, and the others are waiting.
         of.links().reset(Forward);
         assert_eq!(link[&Forward].send(Bytes::new()), Err(FrameRejected));
         receiver.notes.block_frames(None);
-        match receiver.next("the end").await {
+        match receiver.next_event("the end").await {
             LinkEvent::Closed(Forward, _, id) => assert_eq!(id, link[&Forward].id()),
             other => panic!("{other:?}"),
         }
@@ -240,7 +245,7 @@ async fn reset_discards_buffered_frames() {
             _ => pair.first.closed(&pair.here[&Forward]).await,
         }
         pair.wait_for_new_link(Forward).await;
-        let ids = pair.first.links().views();
+        let ids = pair.first.links().link_statuses();
         assert_eq!(ids[0].id, pair.here[&Distro].id(), "the other kind stays");
     }
 }
@@ -257,8 +262,12 @@ async fn suspended_node_delivers_no_frames() {
         notes.late.store(true, Ordering::SeqCst);
         sender[&Forward].send("too late".into()).unwrap();
         match late {
-            1 => pair.first.closed_without_frames(&pair.here[&Forward]).await,
-            _ => pair.second.closed_without_frames(&pair.there[&Forward]).await,
+            1 => pair.first.expect_close_without_frames(&pair.here[&Forward]).await,
+            _ => {
+                pair.second
+                    .expect_close_without_frames(&pair.there[&Forward])
+                    .await
+            }
         }
         notes.late.store(false, Ordering::SeqCst);
         match late {
@@ -270,7 +279,9 @@ async fn suspended_node_delivers_no_frames() {
     // The node does not send its queued frames either.
     pair.first.notes.late.store(true, Ordering::SeqCst);
     pair.here[&Forward].send("too late".into()).unwrap();
-    pair.second.closed_without_frames(&pair.there[&Forward]).await;
+    pair.second
+        .expect_close_without_frames(&pair.there[&Forward])
+        .await;
     assert!(pair.first.links().counts().late.load(Ordering::Relaxed) >= 2);
 }
 
@@ -284,7 +295,7 @@ async fn link_opened_before_reset_is_not_established() {
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
-    assert_eq!(node.frames(&older, 1).await, ["ok"]);
+    assert_eq!(node.receive_frames(&older, 1).await, ["ok"]);
     // The end of the older link is delayed inside the service, so the newer one waits for it.
     let (newer, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
     stream
@@ -301,12 +312,12 @@ async fn link_opened_before_reset_is_not_established() {
         .expect_err("a reset");
     assert_eq!(end.reason(), Some(Reason::CANCEL));
     let (_newest, mut stream) = request_link(&node, &identity(1), FORWARD_PATH).await;
-    match node.next("the newest").await {
+    match node.next_event("the newest").await {
         LinkEvent::Opened(Forward, _, newest) => {
             stream
                 .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
                 .unwrap();
-            assert_eq!(node.frames(&newest, 1).await, ["ok"]);
+            assert_eq!(node.receive_frames(&newest, 1).await, ["ok"]);
         }
         other => panic!("{other:?}"),
     }
@@ -318,7 +329,7 @@ async fn link_opened_before_reset_is_not_established() {
 async fn both_sides_detect_cut_and_unresponsive_connections() {
     let ways = [TestProxy::new().await, TestProxy::new().await];
     let nodes = [(1, &ways[0]), (2, &ways[1])].map(|(id, way)| {
-        let linked = LinkedNode::with(TestNodeConfig {
+        let linked = LinkedNode::start_with_config(TestNodeConfig {
             advertised: Some(way.address.clone()),
             ..TestNodeConfig::new(id)
         });
@@ -328,15 +339,20 @@ async fn both_sides_detect_cut_and_unresponsive_connections() {
     let [first, second] = nodes;
     let mut pair = connect_pair(first, second).await;
     for state in [ProxyState::Cut, ProxyState::Silent] {
-        ways.iter().for_each(|way| way.set(state));
-        pair.first.all_closed(&pair.here).await;
-        pair.second.all_closed(&pair.there).await;
-        assert!(pair.first.links().views().is_empty() && pair.second.links().views().is_empty());
-        ways.iter().for_each(|way| way.set(ProxyState::Free));
-        pair.here = pair.first.both_opened(pair.second.node.id).await;
-        pair.there = pair.second.both_opened(pair.first.node.id).await;
+        ways.iter().for_each(|way| way.set_state(state));
+        pair.first.wait_until_all_closed(&pair.here).await;
+        pair.second.wait_until_all_closed(&pair.there).await;
+        assert!(
+            pair.first.links().link_statuses().is_empty() && pair.second.links().link_statuses().is_empty()
+        );
+        ways.iter().for_each(|way| way.set_state(ProxyState::Free));
+        pair.here = pair.first.wait_for_both_links(pair.second.node.id).await;
+        pair.there = pair.second.wait_for_both_links(pair.first.node.id).await;
         pair.here[&Distro].send("again".into()).unwrap();
-        assert_eq!(pair.second.frames(&pair.there[&Distro], 1).await, ["again"]);
+        assert_eq!(
+            pair.second.receive_frames(&pair.there[&Distro], 1).await,
+            ["again"]
+        );
     }
     ways.into_iter().for_each(|way| way.shutdown.begin());
 }
@@ -365,12 +381,12 @@ async fn links_track_membership_and_address_changes() {
     let there = moved.opened(Distro, first.node.id).await;
     let here = first.opened(Distro, moved.node.id).await;
     here.send("there you are".into()).unwrap();
-    assert_eq!(moved.frames(&there, 1).await, ["there you are"]);
+    assert_eq!(moved.receive_frames(&there, 1).await, ["there you are"]);
     // No node connects to a member that has left the cluster.
     first.set_members(&membership(&[first_member]));
     first.closed(&here).await;
     moved.closed(&there).await;
-    assert!(first.links().views().is_empty());
+    assert!(first.links().link_statuses().is_empty());
 }
 
 #[tokio::test]
@@ -399,16 +415,16 @@ async fn throughput_of_links() {
             here.send(frame.clone()).unwrap();
             sent += 1;
         }
-        received += pair.second.frames(there, 1).await.len();
+        received += pair.second.receive_frames(there, 1).await.len();
     }
     let rate = FRAMES as f64 / started.elapsed().as_secs_f64();
     eprintln!("{rate:.0} frames of 200 bytes per second");
     let started = crate::clock::now();
     for _ in 0..1_000 {
         here.send(frame.clone()).unwrap();
-        pair.second.frames(there, 1).await;
+        pair.second.receive_frames(there, 1).await;
         there.send(frame.clone()).unwrap();
-        pair.first.frames(here, 1).await;
+        pair.first.receive_frames(here, 1).await;
     }
     eprintln!("{:?} for a frame and its answer", started.elapsed() / 1_000);
 }

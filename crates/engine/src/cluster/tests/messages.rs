@@ -13,8 +13,8 @@ use super::support::*;
 use crate::cluster::*;
 
 #[tokio::test]
-async fn lane_messages_arrive_in_order() {
-    let (first, second) = pair().await;
+async fn messages_of_one_class_arrive_in_order() {
+    let (first, second) = start_node_pair().await;
     for round in 0..10_000 {
         first.transport.send(second.id, first.heartbeat(round));
     }
@@ -27,7 +27,7 @@ async fn lane_messages_arrive_in_order() {
 
 #[tokio::test]
 async fn entries_keep_leader_bytes_and_checksums() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     let sizes = [0, 1, 100, 70_000, raft::Config::default().entry_bytes_max];
     let mut link = Checksum(9);
     let entries = sizes.iter().enumerate().map(|(offset, size)| {
@@ -56,7 +56,7 @@ async fn entries_keep_leader_bytes_and_checksums() {
 
 #[tokio::test]
 async fn large_proposal_batch_is_split_into_several_messages() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     let proposals: Vec<Proposal> = (0..20)
         .map(|id| Proposal {
             id: ProposalId(id),
@@ -99,13 +99,13 @@ async fn snapshot_reaches_member_after_outage() {
             .find(|lane| lane.class == MessageClass::Bulk);
         bulk.is_some_and(|lane| lane.dropped > 0)
     };
-    first.transport.send(NodeId(2), first.message(chunk(0)));
+    first.transport.send(NodeId(2), first.message(snapshot_chunk(0)));
     first
-        .wait_for("the loss of a piece", |event| {
+        .wait_for_event("the loss of a piece", |event| {
             (matches!(event, PeerEvent::Unreachable(NodeId(2))) && is_dropped()).then_some(())
         })
         .await;
-    let second = TestNode::with(TestNodeConfig {
+    let second = TestNode::start_with_config(TestNodeConfig {
         listen,
         ..TestNodeConfig::new(2)
     });
@@ -115,16 +115,16 @@ async fn snapshot_reaches_member_after_outage() {
     let resend = async {
         loop {
             // Resend lost messages, as the core does.
-            first.transport.send(second.id, first.message(chunk(1)));
+            first.transport.send(second.id, first.message(snapshot_chunk(1)));
             first
-                .wait_for("a loss", |event| {
+                .wait_for_event("a loss", |event| {
                     matches!(event, PeerEvent::Unreachable(_)).then_some(())
                 })
                 .await;
         }
     };
     tokio::select! {
-        received = second.receive(first.id, 1) => assert_eq!(received[0], first.message(chunk(1))),
+        received = second.receive(first.id, 1) => assert_eq!(received[0], first.message(snapshot_chunk(1))),
         () = resend => {}
     }
 }
@@ -135,7 +135,7 @@ async fn stalled_snapshot_does_not_block_heartbeats() {
     let open = Arc::new((Mutex::new(false), Condvar::new()));
     let gate = open.clone();
     let first = TestNode::start(1);
-    let second = TestNode::with(TestNodeConfig {
+    let second = TestNode::start_with_config(TestNodeConfig {
         gate: Some(Box::new(move |messages: &[Message]| {
             if messages
                 .iter()
@@ -149,7 +149,9 @@ async fn stalled_snapshot_does_not_block_heartbeats() {
     });
     connect_nodes(&first, &second).await;
     for offset in 0..12 {
-        first.transport.send(second.id, first.message(chunk(offset)));
+        first
+            .transport
+            .send(second.id, first.message(snapshot_chunk(offset)));
     }
     for round in 0..100 {
         first.transport.send(second.id, first.heartbeat(round));
@@ -180,10 +182,12 @@ async fn full_queue_drops_messages_and_reports_loss() {
         .transport
         .set_members(&membership(&[first.member(), silent.clone()]));
     for offset in 0..17 {
-        first.transport.send(silent.id, first.message(chunk(offset)));
+        first
+            .transport
+            .send(silent.id, first.message(snapshot_chunk(offset)));
     }
     first
-        .wait_for("the report of a loss", |event| match event {
+        .wait_for_event("the report of a loss", |event| match event {
             PeerEvent::Unreachable(peer) => (peer == silent.id).then_some(()),
             _ => None,
         })
@@ -199,11 +203,11 @@ async fn full_queue_drops_messages_and_reports_loss() {
 
 #[tokio::test]
 async fn restarted_peer_is_reconnected() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     let member = second.member();
     let address = second.stop().await;
     first
-        .wait_for("the report of a break", |event| match event {
+        .wait_for_event("the report of a break", |event| match event {
             PeerEvent::Unreachable(peer) => (peer == member.id).then_some(()),
             _ => None,
         })
@@ -213,9 +217,9 @@ async fn restarted_peer_is_reconnected() {
         ..TestNodeConfig::new(2)
     };
     setup.identity.boot = raft::Boot(2);
-    let again = TestNode::with(setup);
+    let again = TestNode::start_with_config(setup);
     first
-        .wait_for("the second boot", |event| match event {
+        .wait_for_event("the second boot", |event| match event {
             PeerEvent::Met(peer) if peer.identity.boot == raft::Boot(2) => Some(()),
             _ => None,
         })
@@ -226,7 +230,7 @@ async fn restarted_peer_is_reconnected() {
 
 #[tokio::test]
 async fn moved_member_is_reached_at_new_host_and_port() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     second.stop().await;
     let moved = TestNode::start(2);
     let by_name = Member {
@@ -273,7 +277,7 @@ async fn lagging_member_responds_to_newer_incarnation() {
         .transport
         .set_members(&membership(&[earlier, lagging.member()]));
     lagging
-        .wait_for("the refusal", |event| match event {
+        .wait_for_event("the refusal", |event| match event {
             PeerEvent::RefusedBy(peer, HandshakeRejection::OtherIncarnation { expected, found, .. }) => {
                 assert_eq!(
                     (peer, expected, found),
@@ -296,7 +300,7 @@ async fn lagging_member_responds_to_newer_incarnation() {
 
 #[tokio::test]
 async fn leaving_member_receives_queued_messages() {
-    let (first, second) = pair().await;
+    let (first, second) = start_node_pair().await;
     for round in 0..1_000 {
         first.transport.send(second.id, first.heartbeat(round));
     }
@@ -348,14 +352,14 @@ async fn calls_are_authorized_by_caller_kind() {
 
 #[tokio::test]
 async fn shutdown_stops_all_tasks() {
-    let (first, second) = pair().await;
-    first.transport.send(second.id, first.message(chunk(0)));
+    let (first, second) = start_node_pair().await;
+    first.transport.send(second.id, first.message(snapshot_chunk(0)));
     second.receive(first.id, 1).await;
     first.stop().await;
     second.stop().await;
 }
 
-fn chunk(offset: u64) -> Body {
+fn snapshot_chunk(offset: u64) -> Body {
     Body::Snapshot(SnapshotChunk {
         meta: SnapshotMeta {
             last: EntryId {

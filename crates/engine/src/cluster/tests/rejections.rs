@@ -7,7 +7,7 @@ use storage::ClusterId;
 
 #[tokio::test]
 async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
-    let first = TestNode::with(TestNodeConfig {
+    let first = TestNode::start_with_config(TestNodeConfig {
         token: ClusterToken::new("other"),
         ..TestNodeConfig::new(1)
     });
@@ -16,7 +16,7 @@ async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
         .transport
         .set_members(&membership(&[first.member(), second.member()]));
     let why = first
-        .wait_for("a refusal", |event| match event {
+        .wait_for_event("a refusal", |event| match event {
             PeerEvent::RefusedBy(_, why) => Some(why),
             PeerEvent::Met(_) => panic!("let in"),
             _ => None,
@@ -43,20 +43,23 @@ async fn server_without_token_accepts_only_local_callers() {
         token: ClusterToken::unset(),
         ..TestNodeConfig::new(1)
     };
-    let near = TestNode::with(unset());
-    assert!(call(&near, ClusterToken::unset()).await.is_ok());
-    let far = TestNode::with(TestNodeConfig {
+    let near = TestNode::start_with_config(unset());
+    assert!(connect_as_operator(&near, ClusterToken::unset()).await.is_ok());
+    let far = TestNode::start_with_config(TestNodeConfig {
         is_local: is_never_local,
         ..unset()
     });
     for token in [ClusterToken::unset(), ClusterToken::new("secret")] {
-        let error = call(&far, token).await.err().unwrap();
-        assert_eq!(rejection_in(&error), Some(&HandshakeRejection::LoopbackOnly));
+        let error = connect_as_operator(&far, token).await.err().unwrap();
+        assert_eq!(
+            rejection_from_error(&error),
+            Some(&HandshakeRejection::LoopbackOnly)
+        );
         assert!(error.to_string().contains("RNACOS_CLUSTER_TOKEN"), "{error}");
     }
     // Without a token, this node does not connect to another machine either, because it could not authenticate the
     // peer.
-    let credentials = operator(ClusterToken::unset()).with_is_local(is_never_local);
+    let credentials = operator_credentials(ClusterToken::unset()).with_local_address_check(is_never_local);
     let address = near.address.to_string();
     let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
         .await
@@ -69,18 +72,27 @@ async fn server_without_token_accepts_only_local_callers() {
 #[tokio::test]
 async fn missing_token_is_attributed_to_correct_side() {
     let with = TestNode::start(1);
-    let without = TestNode::with(TestNodeConfig {
+    let without = TestNode::start_with_config(TestNodeConfig {
         token: ClusterToken::unset(),
         ..TestNodeConfig::new(2)
     });
-    let error = call(&with, ClusterToken::unset()).await.err().unwrap();
+    let error = connect_as_operator(&with, ClusterToken::unset())
+        .await
+        .err()
+        .unwrap();
     assert_eq!(
-        rejection_in(&error),
+        rejection_from_error(&error),
         Some(&HandshakeRejection::TokenMissing),
         "{error:?}"
     );
-    let error = call(&without, ClusterToken::new("secret")).await.err().unwrap();
-    assert_eq!(rejection_in(&error), Some(&HandshakeRejection::TokenUnset));
+    let error = connect_as_operator(&without, ClusterToken::new("secret"))
+        .await
+        .err()
+        .unwrap();
+    assert_eq!(
+        rejection_from_error(&error),
+        Some(&HandshakeRejection::TokenUnset)
+    );
 }
 
 /// A member's address is now used by another node, or by the same node after it lost its data.
@@ -94,7 +106,7 @@ async fn different_node_at_member_address_gets_no_messages() {
     first
         .transport
         .set_members(&membership(&[first.member(), wrong_id]));
-    let why = wait_for_rejection_by(&first, NodeId(3)).await;
+    let why = wait_for_rejection_from_peer(&first, NodeId(3)).await;
     assert_eq!(
         why,
         HandshakeRejection::OtherNode {
@@ -109,7 +121,7 @@ async fn different_node_at_member_address_gets_no_messages() {
     first
         .transport
         .set_members(&membership(&[first.member(), wrong_life]));
-    let why = wait_for_rejection_by(&first, NodeId(2)).await;
+    let why = wait_for_rejection_from_peer(&first, NodeId(2)).await;
     let expected = Incarnation(5);
     assert_eq!(
         why,
@@ -128,7 +140,7 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
     let member = TestNode::start(1);
     let mut setup = TestNodeConfig::new(2);
     setup.identity.cluster_id = None;
-    let founder = TestNode::with(setup);
+    let founder = TestNode::start_with_config(setup);
     member
         .transport
         .set_members(&membership(&[member.member(), founder.member()]));
@@ -146,7 +158,7 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
         HandshakeRejection::NotFormed { node: NodeId(2), .. }
     ));
     assert!(matches!(
-        wait_for_rejection_by(&member, NodeId(2)).await,
+        wait_for_rejection_from_peer(&member, NodeId(2)).await,
         HandshakeRejection::NotFormed { .. }
     ));
 }
@@ -156,7 +168,7 @@ async fn member_learns_of_other_cluster_that_lists_it() {
     let member = TestNode::start(1);
     let mut setup = TestNodeConfig::new(2);
     setup.identity.cluster_id = Some(ClusterId(0xbad));
-    let other = TestNode::with(setup);
+    let other = TestNode::start_with_config(setup);
     member
         .transport
         .set_members(&membership(&[member.member(), other.member()]));
@@ -171,7 +183,7 @@ async fn member_learns_of_other_cluster_that_lists_it() {
         theirs: Some(ClusterId(0xbad)),
         node: NodeId(2),
     };
-    assert_eq!(wait_for_rejection_by(&member, NodeId(2)).await, expected);
+    assert_eq!(wait_for_rejection_from_peer(&member, NodeId(2)).await, expected);
 }
 
 #[tokio::test]
@@ -180,12 +192,12 @@ async fn non_peer_port_is_reported() {
     let address = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
     let listener = crate::listener::Listener::bind(address, Default::default()).unwrap();
     let address = listener.local_address().to_string();
-    listener.serve_until(
+    listener.serve_until_shutdown(
         None,
         std::sync::Arc::new(crate::listener::Unimplemented),
         &shutdown,
     );
-    let credentials = operator(ClusterToken::new("secret"));
+    let credentials = operator_credentials(ClusterToken::new("secret"));
     let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
         .await
         .err()
@@ -216,21 +228,21 @@ async fn non_peer_port_is_reported() {
     assert!(matches!(error, Some(DialError::Resolve { .. })), "{error:?}");
 }
 
-fn operator(token: ClusterToken) -> Credentials {
+fn operator_credentials(token: ClusterToken) -> Credentials {
     Credentials::new(token, CallerKind::Operator, Identity::operator())
 }
 
-async fn call(to: &TestNode, token: ClusterToken) -> Result<PeerClient, DialError> {
+async fn connect_as_operator(to: &TestNode, token: ClusterToken) -> Result<PeerClient, DialError> {
     PeerClient::connect(
         &to.address.to_string(),
-        &operator(token),
+        &operator_credentials(token),
         ExpectedPeer::default(),
         TEST_TIMEOUT,
     )
     .await
 }
 
-fn rejection_in(error: &DialError) -> Option<&HandshakeRejection> {
+fn rejection_from_error(error: &DialError) -> Option<&HandshakeRejection> {
     match error {
         DialError::Handshake {
             source: HandshakeError::Refused(refused),
@@ -240,8 +252,8 @@ fn rejection_in(error: &DialError) -> Option<&HandshakeRejection> {
     }
 }
 
-async fn wait_for_rejection_by(node: &TestNode, by: NodeId) -> HandshakeRejection {
-    node.wait_for("a refusal", |event| match event {
+async fn wait_for_rejection_from_peer(node: &TestNode, by: NodeId) -> HandshakeRejection {
+    node.wait_for_event("a refusal", |event| match event {
         PeerEvent::RefusedBy(peer, why) if peer == by => Some(why),
         _ => None,
     })
@@ -249,7 +261,7 @@ async fn wait_for_rejection_by(node: &TestNode, by: NodeId) -> HandshakeRejectio
 }
 
 async fn wait_for_rejected_caller(node: &TestNode) -> (PeerIdentity, ExpectedPeer, HandshakeRejection) {
-    node.wait_for("someone to be turned away", |event| match event {
+    node.wait_for_event("someone to be turned away", |event| match event {
         PeerEvent::TurnedAway(caller, target, why) => Some((caller, target, why)),
         _ => None,
     })

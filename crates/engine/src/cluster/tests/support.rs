@@ -7,7 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use raft::{
-    Body, Boot, Configuration, Heartbeat, Incarnation, Index, Member, Message, NodeId, Sender, Space, Term,
+    Body, Boot, Configuration, DiskSpaceLevel, Heartbeat, Incarnation, Index, Member, Message, NodeId,
+    Sender, Term,
 };
 use storage::ClusterId;
 use tokio::net::TcpStream;
@@ -51,7 +52,7 @@ impl Recorder {
 }
 
 impl PeerService for Recorder {
-    fn raft(&self, from: &PeerIdentity, messages: Vec<Message>) {
+    fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>) {
         if let Some(gate) = &self.gate {
             gate(&messages);
         }
@@ -67,7 +68,7 @@ impl PeerService for Recorder {
         })
     }
 
-    fn unreachable(&self, peer: NodeId) {
+    fn on_peer_unreachable(&self, peer: NodeId) {
         self.record(PeerEvent::Unreachable(peer));
     }
 
@@ -83,7 +84,7 @@ impl PeerService for Recorder {
         self.record(PeerEvent::IsOldCopy(told_by, seen));
     }
 
-    fn on_rejected_by(&self, peer: NodeId, why: &HandshakeRejection) {
+    fn on_rejected_by_peer(&self, peer: NodeId, why: &HandshakeRejection) {
         self.record(PeerEvent::RefusedBy(peer, why.clone()));
     }
 }
@@ -92,7 +93,7 @@ impl PeerService for Recorder {
 pub(super) struct TestNodeConfig {
     pub(super) token: ClusterToken,
     pub(super) identity: Identity,
-    pub(super) is_local: IsLocal,
+    pub(super) is_local: LocalAddressCheck,
     pub(super) listen: SocketAddr,
     pub(super) gate: Option<MessageHook>,
     /// The advertised address, if it differs from the listen address.
@@ -128,10 +129,10 @@ pub(super) struct TestNode {
 
 impl TestNode {
     pub(super) fn start(id: u64) -> TestNode {
-        TestNode::with(TestNodeConfig::new(id))
+        TestNode::start_with_config(TestNodeConfig::new(id))
     }
 
-    pub(super) fn with(setup: TestNodeConfig) -> TestNode {
+    pub(super) fn start_with_config(setup: TestNodeConfig) -> TestNode {
         let TestNodeConfig {
             token,
             mut identity,
@@ -149,8 +150,8 @@ impl TestNode {
         let service = Arc::new(Recorder { events, gate });
         let starts = KnownBoots::new(Vec::new());
         let credentials = Credentials::new(token.clone(), CallerKind::Member, identity.clone())
-            .with_is_local(is_local)
-            .with_starts(starts.clone());
+            .with_local_address_check(is_local)
+            .with_known_boots(starts.clone());
         let transport = Transport::new(credentials, service.clone(), shutdown.clone());
         let links = links.map(|service| Links::new(&transport, service, shutdown.clone()));
         let local = LocalIdentity::new(identity.clone());
@@ -161,13 +162,13 @@ impl TestNode {
             Some(transport.clone()),
             shutdown.clone(),
         )
-        .with_is_local(is_local)
-        .with_starts(starts);
+        .with_local_address_check(is_local)
+        .with_known_boots(starts);
         if let Some(links) = &links {
             door = door.with_links(links.clone());
         }
         let door = Arc::new(door);
-        listener.serve_until(Some(door.clone()), Arc::new(Unimplemented), &shutdown);
+        listener.serve_until_shutdown(Some(door.clone()), Arc::new(Unimplemented), &shutdown);
         let id = identity.node_id;
         TestNode {
             id,
@@ -198,7 +199,7 @@ impl TestNode {
 
     /// Creates a message sent by this node.
     pub(super) fn message(&self, body: Body) -> Message {
-        message_of(&self.identity, body)
+        message_from_sender(&self.identity, body)
     }
 
     pub(super) fn heartbeat(&self, round: u64) -> Message {
@@ -211,7 +212,11 @@ impl TestNode {
     }
 
     /// Returns the first event that `pick` accepts, among those since the last wait and those still to come.
-    pub(super) async fn wait_for<T>(&self, what: &str, mut pick: impl FnMut(PeerEvent) -> Option<T>) -> T {
+    pub(super) async fn wait_for_event<T>(
+        &self,
+        what: &str,
+        mut pick: impl FnMut(PeerEvent) -> Option<T>,
+    ) -> T {
         let mut seen = Vec::new();
         let found = timeout(TEST_TIMEOUT, async {
             loop {
@@ -231,7 +236,7 @@ impl TestNode {
 
     /// Waits until the transport is connected to this peer.
     pub(super) async fn wait_connected(&self, to: &TestNode) {
-        self.wait_for("a connection", |event| match event {
+        self.wait_for_event("a connection", |event| match event {
             PeerEvent::Met(peer) if peer.remote == to.address => Some(()),
             _ => None,
         })
@@ -241,7 +246,7 @@ impl TestNode {
     /// Waits for the next `count` messages from a node.
     pub(super) async fn receive(&self, from: NodeId, count: usize) -> Vec<Message> {
         let mut all = Vec::new();
-        self.wait_for("messages", |event| {
+        self.wait_for_event("messages", |event| {
             if let PeerEvent::Messages(sender, messages) = event {
                 assert_eq!(sender, from);
                 all.extend(messages);
@@ -255,9 +260,9 @@ impl TestNode {
     pub(super) async fn stop(self) -> SocketAddr {
         self.shutdown.begin();
         assert!(
-            self.shutdown.drained(TEST_TIMEOUT).await,
+            self.shutdown.wait_for_tasks(TEST_TIMEOUT).await,
             "{} tasks are left",
-            self.shutdown.running()
+            self.shutdown.running_task_count()
         );
         self.address
     }
@@ -275,7 +280,7 @@ pub(super) fn identity(id: u64) -> Identity {
     }
 }
 
-pub(super) fn message_of(identity: &Identity, body: Body) -> Message {
+pub(super) fn message_from_sender(identity: &Identity, body: Body) -> Message {
     let Identity {
         node_id: id,
         incarnation,
@@ -288,7 +293,7 @@ pub(super) fn message_of(identity: &Identity, body: Body) -> Message {
             incarnation,
             boot,
             suspicion: None,
-            space: Space::Ample,
+            space: DiskSpaceLevel::Ample,
         },
         term: Term(1),
         body,
@@ -306,7 +311,7 @@ pub(super) fn membership<'a>(members: impl IntoIterator<Item = &'a Member>) -> C
 }
 
 /// Two nodes that know each other.
-pub(super) async fn pair() -> (TestNode, TestNode) {
+pub(super) async fn start_node_pair() -> (TestNode, TestNode) {
     let (first, second) = (TestNode::start(1), TestNode::start(2));
     connect_nodes(&first, &second).await;
     (first, second)

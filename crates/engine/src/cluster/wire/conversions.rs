@@ -1,6 +1,8 @@
 //! Conversions shared by messages and calls.
 
-use raft::{Change, Configuration, EntryId, Incarnation, Index, Member, NodeId, Refusal, Space, Term};
+use raft::{
+    Change, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, NodeId, Refusal, Term,
+};
 
 use crate::cluster::limits::ADDRESS_BYTES_MAX;
 use proto::cluster as pb;
@@ -21,19 +23,19 @@ pub(in crate::cluster) fn entry_id_from_proto(id: Option<pb::EntryId>) -> EntryI
     }
 }
 
-pub(in crate::cluster) fn space_to_number(space: Space) -> u32 {
+pub(in crate::cluster) fn space_to_number(space: DiskSpaceLevel) -> u32 {
     match space {
-        Space::Ample => 0,
-        Space::Low => 1,
-        Space::Critical => 2,
+        DiskSpaceLevel::Ample => 0,
+        DiskSpaceLevel::Low => 1,
+        DiskSpaceLevel::Critical => 2,
     }
 }
 
-pub(in crate::cluster) fn space_from_number(number: u32) -> Option<Space> {
+pub(in crate::cluster) fn space_from_number(number: u32) -> Option<DiskSpaceLevel> {
     match number {
-        0 => Some(Space::Ample),
-        1 => Some(Space::Low),
-        2 => Some(Space::Critical),
+        0 => Some(DiskSpaceLevel::Ample),
+        1 => Some(DiskSpaceLevel::Low),
+        2 => Some(DiskSpaceLevel::Critical),
         _ => None,
     }
 }

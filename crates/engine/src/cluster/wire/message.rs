@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Cleared, Entry, Heartbeat, HeartbeatReply,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Entry, Heartbeat, HeartbeatReply,
     Incarnation, Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply,
-    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
+    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, SuspicionCleared, Term, VoteReply, VoteRequest,
 };
 use storage::codec;
 
@@ -211,7 +211,7 @@ fn body_from_proto(head: Head, tail: Bytes) -> Result<Body, DecodeError> {
         Head::ReadIndex(read) => Body::ReadIndex(read.ids.into_iter().map(ReadId).collect()),
         Head::ReadIndexReply(reply) => Body::ReadIndexReply(read_index_reply_from_proto(reply)?),
         Head::TimeoutNow(pb::TimeoutNow {}) => Body::TimeoutNow,
-        Head::Cleared(cleared) => Body::Cleared(Cleared {
+        Head::Cleared(cleared) => Body::Cleared(SuspicionCleared {
             suspicion: Boot(cleared.suspicion),
             boot: Boot(cleared.boot),
         }),

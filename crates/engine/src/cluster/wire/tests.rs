@@ -1,10 +1,10 @@
 //! Round trips of random messages, and malformed bytes. Failed assertions print the seed.
 
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Cleared, Configuration, EntryId, EntryKind,
-    Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId, ProposalOutcome,
-    ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Space, Term,
-    VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Configuration, DiskSpaceLevel, EntryId,
+    EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId,
+    ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
+    SuspicionCleared, Term, VoteReply, VoteRequest,
 };
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
@@ -18,7 +18,7 @@ fn messages_round_trip() {
     for seed in 0..SEEDS {
         let mut random = StdRng::seed_from_u64(seed);
         let messages: Vec<Message> = (0..random.random_range(1..8))
-            .map(|_| message(&mut random))
+            .map(|_| random_message(&mut random))
             .collect();
         let mut stream = BytesMut::new();
         for message in &messages {
@@ -36,7 +36,7 @@ fn messages_round_trip() {
 fn corruption_never_yields_different_entry() {
     for seed in 0..SEEDS {
         let mut random = StdRng::seed_from_u64(seed);
-        let original = message(&mut random);
+        let original = random_message(&mut random);
         let mut stream = BytesMut::new();
         encode(&original, &mut stream).unwrap();
         let mut frame = stream.split_off(LENGTH_BYTES);
@@ -73,8 +73,8 @@ fn oversized_frame_is_rejected_by_both_sides() {
     let mut random = StdRng::seed_from_u64(1);
     let payload = Bytes::from(vec![7; FRAME_BYTES_MAX]);
     let large = Message {
-        body: Body::Append(append_of(&[payload], &mut random)),
-        ..message(&mut random)
+        body: Body::Append(append_with_payloads(&[payload], &mut random)),
+        ..random_message(&mut random)
     };
     let mut out = BytesMut::from(&b"before"[..]);
     assert!(matches!(
@@ -93,8 +93,8 @@ fn largest_entry_fits_in_frame() {
     let mut random = StdRng::seed_from_u64(1);
     let entry = Bytes::from(vec![7; raft::Config::default().entry_bytes_max]);
     let largest = Message {
-        body: Body::Append(append_of(&[entry], &mut random)),
-        ..message(&mut random)
+        body: Body::Append(append_with_payloads(&[entry], &mut random)),
+        ..random_message(&mut random)
     };
     let mut out = BytesMut::new();
     encode(&largest, &mut out).unwrap();
@@ -121,11 +121,14 @@ fn excessive_value_count_is_rejected_before_parsing() {
         })
     };
     let too_many = DecodeError::Malformed("too many values in one message");
-    assert!(decode(&frame(forward(VALUES_MAX))).is_ok());
-    assert_eq!(decode(&frame(forward(VALUES_MAX + 1))), Err(too_many.clone()));
+    assert!(decode(&frame(forward(REPEATED_VALUES_MAX))).is_ok());
+    assert_eq!(
+        decode(&frame(forward(REPEATED_VALUES_MAX + 1))),
+        Err(too_many.clone())
+    );
     assert_eq!(decode(&frame(forward(8_000_000))), Err(too_many.clone()));
     let replies = pb::message::Body::ForwardReply(pb::ForwardReply {
-        outcomes: vec![pb::ProposalOutcome::default(); VALUES_MAX + 1],
+        outcomes: vec![pb::ProposalOutcome::default(); REPEATED_VALUES_MAX + 1],
     });
     assert_eq!(decode(&frame(replies)), Err(too_many));
     let readers = |count| {
@@ -177,7 +180,7 @@ fn entries_must_be_contiguous_and_chained() {
         Bytes::from_static(b"b"),
         Bytes::from_static(b"c"),
     ];
-    let good = append_of(&payloads, &mut random);
+    let good = append_with_payloads(&payloads, &mut random);
     let mut gap = good.clone();
     gap.entries.remove(1);
     let mut unchained = good.clone();
@@ -190,7 +193,7 @@ fn entries_must_be_contiguous_and_chained() {
         let mut out = BytesMut::new();
         let message = Message {
             body: Body::Append(append),
-            ..message(&mut random)
+            ..random_message(&mut random)
         };
         encode(&message, &mut out).unwrap();
         assert_eq!(decode(&out[LENGTH_BYTES..]), Err(DecodeError::Malformed(why)));
@@ -213,100 +216,114 @@ fn decode_stream(mut stream: &[u8], random: &mut StdRng) -> Result<Vec<Message>,
     Ok(messages)
 }
 
-fn message(random: &mut StdRng) -> Message {
+fn random_message(random: &mut StdRng) -> Message {
     let sender = Sender {
-        id: NodeId(number(random)),
+        id: NodeId(random_number(random)),
         incarnation: Incarnation(random.random()),
-        boot: Boot(number(random)),
-        suspicion: random.random::<bool>().then(|| Boot(number(random))),
-        space: [Space::Ample, Space::Low, Space::Critical][random.random_range(0..3)],
+        boot: Boot(random_number(random)),
+        suspicion: random.random::<bool>().then(|| Boot(random_number(random))),
+        space: [
+            DiskSpaceLevel::Ample,
+            DiskSpaceLevel::Low,
+            DiskSpaceLevel::Critical,
+        ][random.random_range(0..3)],
     };
     Message {
         sender,
-        term: Term(number(random)),
-        body: body(random),
+        term: Term(random_number(random)),
+        body: random_body(random),
     }
 }
 
-fn body(random: &mut StdRng) -> Body {
+fn random_body(random: &mut StdRng) -> Body {
     match random.random_range(0..16) {
-        0 => Body::PreVote(vote_request(random)),
+        0 => Body::PreVote(random_vote_request(random)),
         1 => Body::PreVoteReply(VoteReply {
-            term: Term(number(random)),
+            term: Term(random_number(random)),
             granted: random.random(),
         }),
-        2 => Body::Vote(vote_request(random)),
+        2 => Body::Vote(random_vote_request(random)),
         3 => Body::VoteReply(VoteReply {
-            term: Term(number(random)),
+            term: Term(random_number(random)),
             granted: random.random(),
         }),
         4 => {
-            let payloads: Vec<Bytes> = (0..random.random_range(0..5)).map(|_| payload(random)).collect();
-            Body::Append(append_of(&payloads, random))
+            let payloads: Vec<Bytes> = (0..random.random_range(0..5))
+                .map(|_| random_payload(random))
+                .collect();
+            Body::Append(append_with_payloads(&payloads, random))
         }
         5 => Body::AppendReply(match random.random_range(0..3) {
             0 => AppendReply::Accepted {
-                matched: Index(number(random)),
+                matched: Index(random_number(random)),
             },
             1 => AppendReply::Rejected {
-                asked: Index(number(random)),
-                hint: entry_id(random),
+                asked: Index(random_number(random)),
+                hint: random_entry_id(random),
             },
             _ => AppendReply::NoSpace,
         }),
         6 => Body::Heartbeat(Heartbeat {
-            commit: Index(number(random)),
-            round: number(random),
+            commit: Index(random_number(random)),
+            round: random_number(random),
             held: random.random::<bool>().then(|| AcknowledgedEntry {
-                incarnation: Incarnation(number(random)),
-                entry: entry_id(random),
+                incarnation: Incarnation(random_number(random)),
+                entry: random_entry_id(random),
             }),
-            everywhere: Index(number(random)),
+            everywhere: Index(random_number(random)),
         }),
         7 => Body::HeartbeatReply(HeartbeatReply {
-            round: number(random),
-            durable: Index(number(random)),
+            round: random_number(random),
+            durable: Index(random_number(random)),
         }),
         8 => Body::Snapshot(SnapshotChunk {
-            meta: meta(random),
-            offset: number(random),
-            data: payload(random),
+            meta: random_snapshot_meta(random),
+            offset: random_number(random),
+            data: random_payload(random),
             checksum: random.random(),
         }),
         9 => Body::SnapshotReply(SnapshotReply {
-            last: entry_id(random),
-            next_offset: number(random),
-            asked: random.random::<bool>().then(|| number(random)),
-            installed: random.random::<bool>().then(|| Index(number(random))),
+            last: random_entry_id(random),
+            next_offset: random_number(random),
+            asked: random.random::<bool>().then(|| random_number(random)),
+            installed: random.random::<bool>().then(|| Index(random_number(random))),
         }),
-        10 => Body::Forward((0..random.random_range(0..5)).map(|_| proposal(random)).collect()),
-        11 => Body::ForwardReply((0..random.random_range(0..5)).map(|_| outcome(random)).collect()),
+        10 => Body::Forward(
+            (0..random.random_range(0..5))
+                .map(|_| random_proposal(random))
+                .collect(),
+        ),
+        11 => Body::ForwardReply(
+            (0..random.random_range(0..5))
+                .map(|_| random_proposal_outcome(random))
+                .collect(),
+        ),
         12 => Body::ReadIndex(
             (0..random.random_range(0..5))
-                .map(|_| ReadId(number(random)))
+                .map(|_| ReadId(random_number(random)))
                 .collect(),
         ),
         13 => Body::ReadIndexReply(ReadIndexReply {
             ids: (0..random.random_range(0..5))
-                .map(|_| ReadId(number(random)))
+                .map(|_| ReadId(random_number(random)))
                 .collect(),
             result: if random.random() {
-                Ok(Index(number(random)))
+                Ok(Index(random_number(random)))
             } else {
-                Err(refusal(random))
+                Err(random_rejection(random))
             },
-            asker: Boot(number(random)),
+            asker: Boot(random_number(random)),
         }),
         14 => Body::TimeoutNow,
-        _ => Body::Cleared(Cleared {
-            suspicion: Boot(number(random)),
-            boot: Boot(number(random)),
+        _ => Body::Cleared(SuspicionCleared {
+            suspicion: Boot(random_number(random)),
+            boot: Boot(random_number(random)),
         }),
     }
 }
 
 /// Random numbers, often small, including zero and the maximum.
-fn number(random: &mut StdRng) -> u64 {
+fn random_number(random: &mut StdRng) -> u64 {
     match random.random_range(0..4) {
         0 => 0,
         1 => u64::MAX,
@@ -315,28 +332,28 @@ fn number(random: &mut StdRng) -> u64 {
     }
 }
 
-fn payload(random: &mut StdRng) -> Bytes {
+fn random_payload(random: &mut StdRng) -> Bytes {
     let mut bytes = vec![0; random.random_range(0..600)];
     random.fill_bytes(&mut bytes);
     bytes.into()
 }
 
-fn entry_id(random: &mut StdRng) -> EntryId {
+fn random_entry_id(random: &mut StdRng) -> EntryId {
     EntryId {
-        term: Term(number(random)),
-        index: Index(number(random)),
+        term: Term(random_number(random)),
+        index: Index(random_number(random)),
     }
 }
 
-fn vote_request(random: &mut StdRng) -> VoteRequest {
+fn random_vote_request(random: &mut StdRng) -> VoteRequest {
     VoteRequest {
-        term: Term(number(random)),
-        last: entry_id(random),
+        term: Term(random_number(random)),
+        last: random_entry_id(random),
         transfer: random.random(),
     }
 }
 
-fn append_of(payloads: &[Bytes], random: &mut StdRng) -> Append {
+fn append_with_payloads(payloads: &[Bytes], random: &mut StdRng) -> Append {
     let previous = EntryId {
         term: Term(3),
         index: Index(random.random_range(0..1000)),
@@ -356,11 +373,11 @@ fn append_of(payloads: &[Bytes], random: &mut StdRng) -> Append {
     Append {
         previous,
         entries,
-        commit: Index(number(random)),
+        commit: Index(random_number(random)),
     }
 }
 
-fn meta(random: &mut StdRng) -> SnapshotMeta {
+fn random_snapshot_meta(random: &mut StdRng) -> SnapshotMeta {
     let mut configuration = Configuration::default();
     for id in 1..=random.random_range(1..6) {
         let id = NodeId(id);
@@ -380,36 +397,36 @@ fn meta(random: &mut StdRng) -> SnapshotMeta {
         };
     }
     SnapshotMeta {
-        last: entry_id(random),
+        last: random_entry_id(random),
         checksum: Checksum(random.random()),
         configuration,
-        size_bytes: number(random),
+        size_bytes: random_number(random),
         file_checksum: random.random(),
     }
 }
 
-fn proposal(random: &mut StdRng) -> Proposal {
+fn random_proposal(random: &mut StdRng) -> Proposal {
     Proposal {
-        id: ProposalId(number(random)),
-        payload: payload(random),
+        id: ProposalId(random_number(random)),
+        payload: random_payload(random),
         essential: random.random(),
     }
 }
 
-fn outcome(random: &mut StdRng) -> ProposalOutcome {
+fn random_proposal_outcome(random: &mut StdRng) -> ProposalOutcome {
     let result = if random.random() {
-        Ok(entry_id(random))
+        Ok(random_entry_id(random))
     } else {
-        Err(refusal(random))
+        Err(random_rejection(random))
     };
     ProposalOutcome {
-        id: ProposalId(number(random)),
+        id: ProposalId(random_number(random)),
         result,
     }
 }
 
-fn refusal(random: &mut StdRng) -> Refusal {
-    let node = NodeId(number(random));
+fn random_rejection(random: &mut StdRng) -> Refusal {
+    let node = NodeId(random_number(random));
     let all = [
         Refusal::NoLeader,
         Refusal::NotLeader(node),

@@ -6,16 +6,16 @@
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
 use super::WireError;
-use domain::naming::BUCKETS;
+use domain::naming::BUCKET_COUNT;
 
 /// Base weight allowed for a frame of any size.
-const WEIGHT_MAX: usize = 65_536;
+const BASE_WEIGHT_MAX: usize = 65_536;
 /// A frame is allowed one additional unit of weight per this many bytes. The smallest metadata pair takes eight bytes,
 /// and a change also contains an address.
 const BYTES_PER_WEIGHT: usize = 8;
 /// Maximum size of [`Message::Ask`](domain::distro::Message::Ask): enough for all buckets, for a record with the longest
 /// names, and for some fields of newer versions.
-const ASK_BYTES_MAX: usize = 64 * BUCKETS;
+const BUCKET_REQUEST_BYTES_MAX: usize = 64 * BUCKET_COUNT;
 
 /// Schema of a message: which of its nested messages are counted, by field number.
 pub(super) struct MessageShape {
@@ -33,47 +33,49 @@ const fn shape(weight: usize, nested: &'static [(u32, &'static MessageShape)]) -
     }
 }
 
-static PAIR: MessageShape = shape(1, &[]);
-static INSTANCE: MessageShape = shape(0, &[(3, &PAIR)]);
-static LIVE: MessageShape = shape(0, &[(1, &INSTANCE)]);
-static DELTA: MessageShape = shape(4, &[(6, &LIVE)]);
+static METADATA_PAIR_SHAPE: MessageShape = shape(1, &[]);
+static INSTANCE: MessageShape = shape(0, &[(3, &METADATA_PAIR_SHAPE)]);
+static INSTANCE_WITH_HEALTH_SHAPE: MessageShape = shape(0, &[(1, &INSTANCE)]);
+static DELTA: MessageShape = shape(4, &[(6, &INSTANCE_WITH_HEALTH_SHAPE)]);
 static DELTAS: MessageShape = shape(4, &[(3, &DELTA)]);
 static RECORDS: MessageShape = shape(0, &[(4, &DELTAS)]);
-static HEARD: MessageShape = shape(2, &[]);
-static VERIFY: MessageShape = shape(0, &[(1, &HEARD)]);
-static ASK: MessageShape = MessageShape {
+static ORIGIN_DIGEST_SHAPE: MessageShape = shape(2, &[]);
+static VERIFY_MESSAGE_SHAPE: MessageShape = shape(0, &[(1, &ORIGIN_DIGEST_SHAPE)]);
+static BUCKET_REQUEST_SHAPE: MessageShape = MessageShape {
     weight: 0,
-    bytes_max: ASK_BYTES_MAX,
+    bytes_max: BUCKET_REQUEST_BYTES_MAX,
     nested: &[],
 };
-static STAMP: MessageShape = shape(4, &[]);
-static STAMPS: MessageShape = shape(0, &[(1, &STAMP)]);
-static BEAT: MessageShape = shape(0, &[(1, &INSTANCE)]);
-static DONE: MessageShape = shape(0, &[(4, &DELTAS)]);
-static ACT: MessageShape = shape(0, &[(5, &LIVE), (7, &BEAT)]);
+static SERVICE_STAMP_SHAPE: MessageShape = shape(4, &[]);
+static SERVICE_STAMP_LIST_SHAPE: MessageShape = shape(0, &[(1, &SERVICE_STAMP_SHAPE)]);
+static HEARTBEAT_SHAPE: MessageShape = shape(0, &[(1, &INSTANCE)]);
+static FORWARD_REPLY_SHAPE: MessageShape = shape(0, &[(4, &DELTAS)]);
+static FORWARDED_OPERATION_SHAPE: MessageShape =
+    shape(0, &[(5, &INSTANCE_WITH_HEALTH_SHAPE), (7, &HEARTBEAT_SHAPE)]);
 
 /// Messages of a replication stream.
 pub(super) static DISTRO: MessageShape = shape(
     0,
     &[
         (2, &RECORDS),
-        (4, &VERIFY),
-        (7, &ASK),
+        (4, &VERIFY_MESSAGE_SHAPE),
+        (7, &BUCKET_REQUEST_SHAPE),
         (8, &RECORDS),
-        (9, &STAMPS),
+        (9, &SERVICE_STAMP_LIST_SHAPE),
     ],
 );
 /// Messages of a forwarding stream.
-pub(super) static FORWARD: MessageShape = shape(0, &[(2, &ACT), (3, &DONE)]);
+pub(super) static FORWARD: MessageShape =
+    shape(0, &[(2, &FORWARDED_OPERATION_SHAPE), (3, &FORWARD_REPLY_SHAPE)]);
 
 /// Rejects a frame that would take more memory than about ten times its size.
 pub(super) fn check(frame: &[u8], shape: &MessageShape) -> Result<(), WireError> {
-    let mut left = WEIGHT_MAX + frame.len() / BYTES_PER_WEIGHT;
-    walk(frame, shape, &mut left)
+    let mut left = BASE_WEIGHT_MAX + frame.len() / BYTES_PER_WEIGHT;
+    sum_nested_weights(frame, shape, &mut left)
 }
 
 /// Sums the weights of nested messages. The recursion depth is bounded by the shapes.
-fn walk(mut message: &[u8], shape: &MessageShape, left: &mut usize) -> Result<(), WireError> {
+fn sum_nested_weights(mut message: &[u8], shape: &MessageShape, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;
         let nested = shape.nested.iter().find(|(field, _)| *field == number);
@@ -91,7 +93,7 @@ fn walk(mut message: &[u8], shape: &MessageShape, left: &mut usize) -> Result<()
         *left = left
             .checked_sub(inner.weight)
             .ok_or(WireError::Impossible("too many values"))?;
-        walk(body, inner, left)?;
+        sum_nested_weights(body, inner, left)?;
         message = rest;
     }
     Ok(())
@@ -104,7 +106,7 @@ mod tests {
 
     use super::*;
 
-    fn changes(deltas: Vec<pb::Delta>) -> Vec<u8> {
+    fn encode_changes(deltas: Vec<pb::Delta>) -> Vec<u8> {
         let services = vec![pb::Deltas {
             service: None,
             service_stamp: 0,
@@ -123,7 +125,7 @@ mod tests {
     #[test]
     fn many_empty_values_are_rejected_but_real_ones_accepted() {
         let count = 100_000;
-        let empty = changes(vec![pb::Delta::default(); count]);
+        let empty = encode_changes(vec![pb::Delta::default(); count]);
         assert_eq!(
             check(&empty, &DISTRO),
             Err(WireError::Impossible("too many values"))
@@ -150,7 +152,7 @@ mod tests {
             })),
             ..pb::Delta::default()
         };
-        assert_eq!(check(&changes(vec![real; count]), &DISTRO), Ok(()));
+        assert_eq!(check(&encode_changes(vec![real; count]), &DISTRO), Ok(()));
     }
 
     #[test]
@@ -187,7 +189,7 @@ mod tests {
             }
             .encode_to_vec()
         };
-        assert_eq!(check(&ask((0..BUCKETS as u32).collect()), &DISTRO), Ok(()));
-        assert!(check(&ask(vec![0; ASK_BYTES_MAX]), &DISTRO).is_err());
+        assert_eq!(check(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO), Ok(()));
+        assert!(check(&ask(vec![0; BUCKET_REQUEST_BYTES_MAX]), &DISTRO).is_err());
     }
 }

@@ -22,7 +22,7 @@ impl MessageGenerator {
         self.0.random()
     }
 
-    fn text(&mut self) -> String {
+    fn random_string(&mut self) -> String {
         let texts = ["", "a", "a@@b", "10.0.0.1", "ä b", "x\0y"];
         texts[self.0.random_range(0..texts.len())].to_owned()
     }
@@ -35,16 +35,16 @@ impl MessageGenerator {
     }
 
     fn service(&mut self) -> ServiceKey {
-        let namespace = NamespaceId::new(&self.text());
-        let (group, name) = (self.text(), self.text());
+        let namespace = NamespaceId::new(&self.random_string());
+        let (group, name) = (self.random_string(), self.random_string());
         ServiceKey::new(&namespace, &group, &name)
     }
 
     fn endpoint(&mut self) -> Endpoint {
         Endpoint {
-            ip: self.text().into(),
+            ip: self.random_string().into(),
             port: self.0.random(),
-            cluster: self.text().into(),
+            cluster: self.random_string().into(),
         }
     }
 
@@ -53,7 +53,9 @@ impl MessageGenerator {
         Instance {
             weight: self.0.random_range(0.0..10_000.0),
             enabled: self.random_bool(),
-            metadata: (0..pairs).map(|_| (self.text(), self.text())).collect(),
+            metadata: (0..pairs)
+                .map(|_| (self.random_string(), self.random_string()))
+                .collect(),
         }
     }
 
@@ -85,7 +87,7 @@ impl MessageGenerator {
         }
     }
 
-    fn times(&mut self) -> LogicalTimes {
+    fn logical_times(&mut self) -> LogicalTimes {
         LogicalTimes {
             lists: Stamp(self.number()),
             records: Stamp(self.number()),
@@ -103,8 +105,8 @@ impl MessageGenerator {
         all
     }
 
-    fn heard(&mut self) -> OriginDigest {
-        let mut sums = Box::new([0; BUCKETS]);
+    fn origin_digest(&mut self) -> OriginDigest {
+        let mut sums = Box::new([0; BUCKET_COUNT]);
         sums.iter_mut().for_each(|sum| *sum = self.number());
         let (known, newest) = (self.number(), self.number());
         OriginDigest {
@@ -140,19 +142,23 @@ impl MessageGenerator {
                 go_on: self.random_bool(),
             },
             3 => Message::Verify {
-                heard: (0..self.0.random_range(0..3)).map(|_| self.heard()).collect(),
-                times: self.times(),
+                heard: (0..self.0.random_range(0..3))
+                    .map(|_| self.origin_digest())
+                    .collect(),
+                times: self.logical_times(),
                 lacks: self.random_bool().then(|| IncompleteData {
                     awaits_ms: self.number(),
                 }),
                 begin_again: self.random_bool(),
             },
-            4 => Message::Alive { times: self.times() },
+            4 => Message::Alive {
+                times: self.logical_times(),
+            },
             5 => Message::AskVerify,
             7 => Message::Stamps((0..3).map(|_| (self.service(), Stamp(self.number()))).collect()),
             6 => Message::Ask {
                 origin: self.origin(),
-                buckets: vec![self.0.random_range(0..BUCKETS), 0],
+                buckets: vec![self.0.random_range(0..BUCKET_COUNT), 0],
                 after: self
                     .random_bool()
                     .then(|| self.deltas().pop())
@@ -161,7 +167,7 @@ impl MessageGenerator {
             },
             _ => Message::Bucket(BucketPage {
                 origin: self.origin(),
-                bucket: self.0.random_range(0..BUCKETS),
+                bucket: self.0.random_range(0..BUCKET_COUNT),
                 through: Revision(self.number()),
                 after: self
                     .random_bool()
@@ -277,18 +283,18 @@ fn invalid_values_are_rejected() {
         })
     };
     let tombstone = pb::delta::Written::Tombstone(pb::Tombstone { keep_ms: 1 });
-    assert!(deltas(vec![delta("", 65_535, live(1.0))]).is_ok());
-    assert!(deltas(vec![delta("", 65_536, live(1.0))]).is_err());
-    assert!(deltas(vec![delta("", 1, live(f64::NAN))]).is_err());
-    assert!(deltas(vec![delta("", 1, tombstone.clone())]).is_ok());
-    assert!(deltas(vec![delta("c", 1, tombstone)]).is_err());
-    assert!(bucket(BUCKETS as u32).is_err());
+    assert!(deltas_from_wire(vec![delta("", 65_535, live(1.0))]).is_ok());
+    assert!(deltas_from_wire(vec![delta("", 65_536, live(1.0))]).is_err());
+    assert!(deltas_from_wire(vec![delta("", 1, live(f64::NAN))]).is_err());
+    assert!(deltas_from_wire(vec![delta("", 1, tombstone.clone())]).is_ok());
+    assert!(deltas_from_wire(vec![delta("c", 1, tombstone)]).is_err());
+    assert!(bucket_from_wire(BUCKET_COUNT as u32).is_err());
     let short = pb::Heard {
         origin: Some(pb::Origin::default()),
-        sums: vec![0; BUCKETS - 1],
+        sums: vec![0; BUCKET_COUNT - 1],
         ..pb::Heard::default()
     };
-    assert!(heard(short).is_err());
+    assert!(origin_digest_from_wire(short).is_err());
 }
 
 #[test]
@@ -312,7 +318,7 @@ fn page_with_maximum_names_and_metadata_fits_limits() {
                     &text(128),
                     &format!("{number}{}", text(512)),
                 ),
-                endpoint: Endpoint::exact(&text(128), 80, &text(64)),
+                endpoint: Endpoint::new_without_defaults(&text(128), 80, &text(64)),
                 owner: Owner::Connection(text(128).into()),
             },
             revision: Revision(u64::MAX),

@@ -13,7 +13,7 @@ fn service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", name)
 }
 
-fn changed(name: &str) -> RegistryEvent {
+fn service_changed_event(name: &str) -> RegistryEvent {
     RegistryEvent::Changed {
         service: service(name),
         stamp: Stamp(1),
@@ -30,8 +30,8 @@ fn client_info(id: &str) -> NamingClientInfo {
     }
 }
 
-fn subscribed(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
-    let watch = push.open(client_info(id));
+fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
+    let watch = push.register_client(client_info(id));
     for name in names {
         watch.add(&service(name), Arc::default()).expect("there is room");
     }
@@ -64,10 +64,10 @@ fn start_pusher(bytes: usize) -> Arc<NamingPush> {
 async fn change_is_pushed_immediately_to_subscribers_only() {
     let push = start_pusher(300);
     let (a, b) = (
-        subscribed(&push, "a", &["x", "y"]),
-        subscribed(&push, "b", &["y"]),
+        subscribe_client(&push, "a", &["x", "y"]),
+        subscribe_client(&push, "b", &["y"]),
     );
-    push.on_events(vec![changed("x"), changed("none")]);
+    push.on_events(vec![service_changed_event("x"), service_changed_event("none")]);
     assert_eq!(
         push.lock().pacing.len(),
         1,
@@ -75,7 +75,7 @@ async fn change_is_pushed_immediately_to_subscribers_only() {
     );
     tokio::time::sleep(MS).await;
     assert_eq!((services(&a), services(&b)), (vec!["x".to_owned()], vec![]));
-    push.on_events(vec![changed("y")]);
+    push.on_events(vec![service_changed_event("y")]);
     tokio::time::sleep(MS).await;
     assert_eq!(
         (services(&a), services(&b)),
@@ -87,21 +87,21 @@ async fn change_is_pushed_immediately_to_subscribers_only() {
 async fn change_burst_is_coalesced_and_last_change_is_pushed() {
     let push = start_pusher(100_000);
     let watches: Vec<_> = (0..100)
-        .map(|client| subscribed(&push, &client.to_string(), &["x"]))
+        .map(|client| subscribe_client(&push, &client.to_string(), &["x"]))
         .collect();
-    let (mut told, mut last) = (0, false);
+    let (mut reported, mut last) = (0, false);
     for ms in 0..1_000 {
         if ms < 700 {
-            push.on_events(vec![changed("x")]);
+            push.on_events(vec![service_changed_event("x")]);
         }
         tokio::time::sleep(MS).await;
         if !services(&watches[50]).is_empty() {
-            told += 1;
+            reported += 1;
             last |= ms >= 699;
         }
     }
     // The window of a hundred subscribers with 100 kB each is 220 ms.
-    assert_eq!((told, last), (5, true));
+    assert_eq!((reported, last), (5, true));
     tokio::time::sleep(500 * MS).await;
     assert!(push.lock().pacing.is_empty());
 }
@@ -110,13 +110,13 @@ async fn change_burst_is_coalesced_and_last_change_is_pushed() {
 async fn ten_thousand_subscribers_are_all_notified() {
     let push = start_pusher(300);
     let watches: Vec<_> = (0..10_000)
-        .map(|client| subscribed(&push, &client.to_string(), &["x"]))
+        .map(|client| subscribe_client(&push, &client.to_string(), &["x"]))
         .collect();
-    push.on_events(vec![changed("x")]);
+    push.on_events(vec![service_changed_event("x")]);
     tokio::time::sleep(MS).await;
     assert!(watches.iter().all(|watch| services(watch) == ["x"]));
     drop(watches);
-    assert_eq!(push.load(), (0, 0, 0));
+    assert_eq!(push.subscription_counts(), (0, 0, 0));
     let shared = push.lock();
     assert!(shared.watchers.is_empty());
     assert_eq!(shared.listeners.cost_bytes(), 0);
@@ -125,7 +125,10 @@ async fn ten_thousand_subscribers_are_all_notified() {
 #[tokio::test(start_paused = true)]
 async fn remote_deregistration_triggers_liveness_check() {
     let push = start_pusher(300);
-    let (a, b) = (subscribed(&push, "a", &[]), subscribed(&push, "b", &[]));
+    let (a, b) = (
+        subscribe_client(&push, "a", &[]),
+        subscribe_client(&push, "b", &[]),
+    );
     push.on_events(vec![
         RegistryEvent::Covered("a".into()),
         RegistryEvent::Covered("gone".into()),
@@ -136,7 +139,7 @@ async fn remote_deregistration_triggers_liveness_check() {
 #[test]
 fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     let push = NamingPush::new(Arc::default());
-    let watch = push.open(client_info("a"));
+    let watch = push.register_client(client_info("a"));
     let long = "s".repeat(1 << 20);
     let taken = (0..)
         .take_while(|number| {
@@ -151,14 +154,14 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
         "a quarter of what is left"
     );
     assert!(
-        push.open(client_info("b"))
+        push.register_client(client_info("b"))
             .add(&service("x"), Arc::default())
             .is_ok()
     );
-    assert_eq!(push.load(), (1, taken, taken));
-    assert_eq!(push.subscribed_by("a").len(), taken);
-    assert_eq!(push.subscribed_by("b"), []);
-    let found = push.subscribers_of(&service(&format!("{long}0")));
+    assert_eq!(push.subscription_counts(), (1, taken, taken));
+    assert_eq!(push.subscribed_services("a").len(), taken);
+    assert_eq!(push.subscribed_services("b"), []);
+    let found = push.service_subscribers(&service(&format!("{long}0")));
     assert_eq!((found.len(), &*found[0].0.who.id), (1, "a"));
-    assert_eq!(push.subscribers_of(&service("none")).len(), 0);
+    assert_eq!(push.service_subscribers(&service("none")).len(), 0);
 }

@@ -19,8 +19,8 @@ const USER_DN: &str = "RNACOS_LDAP_USER_DN";
 const GROUP_BASE_DN: &str = "RNACOS_LDAP_GROUP_BASE_DN";
 const GROUP_FILTER: &str = "RNACOS_LDAP_GROUP_FILTER";
 const ROLES: &str = "RNACOS_LDAP_ROLES";
-const DEVELOPERS: &str = "RNACOS_LDAP_USER_DEVELOPER_GROUP";
-const MANAGERS: &str = "RNACOS_LDAP_USER_ADMIN_GROUP";
+const DEVELOPER_GROUP_SETTING: &str = "RNACOS_LDAP_USER_DEVELOPER_GROUP";
+const ADMIN_GROUP_SETTING: &str = "RNACOS_LDAP_USER_ADMIN_GROUP";
 const DEFAULT_ROLE: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
 
 /// The LDAP directory, and how to look up users and their groups in it.
@@ -131,10 +131,10 @@ struct RawLdapSettings {
 }
 
 impl RawLdapSettings {
-    fn take(sources: &mut Sources) -> RawLdapSettings {
+    fn from_sources(sources: &mut Sources) -> RawLdapSettings {
         let enabled = sources.take_optional(ENABLE, value::boolean);
         let password = stored_secret(sources, BIND_PASSWORD, BIND_PASSWORD_FILE);
-        let mut text = |name| sources.take_optional(name, value::text);
+        let mut text = |name| sources.take_optional(name, value::parse_string);
         let texts = RawLdapSettings {
             is_off: enabled == Some(false),
             url: text(URL),
@@ -148,8 +148,8 @@ impl RawLdapSettings {
             group_base: text(GROUP_BASE_DN),
             group_filter: text(GROUP_FILTER),
             roles: text(ROLES),
-            developers: text(DEVELOPERS),
-            managers: text(MANAGERS),
+            developers: text(DEVELOPER_GROUP_SETTING),
+            managers: text(ADMIN_GROUP_SETTING),
             default_role: text(DEFAULT_ROLE),
         };
         if enabled == Some(true) && texts.url.is_none() {
@@ -177,7 +177,7 @@ impl RawLdapSettings {
 
 /// Reads the LDAP settings. `None` if LDAP is not configured.
 pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
-    let texts = RawLdapSettings::take(sources);
+    let texts = RawLdapSettings::from_sources(sources);
     if texts.is_off {
         return None;
     }
@@ -212,7 +212,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
         urls,
         starttls,
         authorities: texts.ca_file.as_ref().map(PathBuf::from),
-        login: login(sources, &texts, &user_base)?,
+        login: read_login_method(sources, &texts, &user_base)?,
         roles: roles(sources, &texts)?,
         group_filter: group_filter(sources, &texts),
         group_base: texts.group_base,
@@ -220,10 +220,15 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     })
 }
 
-fn login(sources: &mut Sources, texts: &RawLdapSettings, user_base: &str) -> Option<LdapLogin> {
+fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: &str) -> Option<LdapLogin> {
     let filter = texts.user_filter.as_deref();
     let filter = match filter {
-        Some(text) => Some(parse_or_report(sources, USER_FILTER, text, filter_with_name)?),
+        Some(text) => Some(parse_or_report(
+            sources,
+            USER_FILTER,
+            text,
+            parse_filter_with_placeholder,
+        )?),
         None => None,
     };
     match (&texts.bind_dn, &texts.password) {
@@ -284,7 +289,7 @@ fn group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String
         sources,
         GROUP_FILTER,
         texts.group_filter.as_deref()?,
-        filter_with_name,
+        parse_filter_with_placeholder,
     );
     if texts.group_base.is_none() {
         sources.report_error(GROUP_BASE_DN, "required when RNACOS_LDAP_GROUP_FILTER is set");
@@ -297,11 +302,11 @@ fn roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
         Some(text) => parse_or_report(sources, ROLES, text, group_roles)?,
         None => GroupRoles::default(),
     };
-    roles.add(
-        domain::access::ADMINISTRATOR,
+    roles.add_groups(
+        domain::access::ADMINISTRATOR_ROLE,
         texts.managers.as_deref().unwrap_or_default(),
     );
-    roles.add("developer", texts.developers.as_deref().unwrap_or_default());
+    roles.add_groups("developer", texts.developers.as_deref().unwrap_or_default());
     if let Some(text) = &texts.default_role {
         roles.of_all = Some(parse_or_report(sources, DEFAULT_ROLE, text, parse_r_nacos_role)?);
     }
@@ -319,26 +324,26 @@ fn roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
 }
 
 /// Parses URLs separated by commas or spaces.
-fn urls(text: &str) -> value::Parsed<Vec<LdapUrl>> {
+fn urls(text: &str) -> value::ParseResult<Vec<LdapUrl>> {
     let each = text.split([',', ' ']).filter(|text| !text.is_empty());
     let urls: Vec<LdapUrl> = each.map(url).collect::<Result<_, _>>()?;
     if urls.is_empty() {
-        Err(expected_url())
+        Err(expected_url_message())
     } else {
         Ok(urls)
     }
 }
 
-fn expected_url() -> String {
+fn expected_url_message() -> String {
     "expected one or more comma-separated URLs such as ldaps://ldap.example.com".to_owned()
 }
 
-fn url(text: &str) -> value::Parsed<LdapUrl> {
-    let (scheme, rest) = text.split_once("://").ok_or_else(expected_url)?;
+fn url(text: &str) -> value::ParseResult<LdapUrl> {
+    let (scheme, rest) = text.split_once("://").ok_or_else(expected_url_message)?;
     let is_tls = match scheme.to_ascii_lowercase().as_str() {
         "ldap" => false,
         "ldaps" => true,
-        _ => return Err(expected_url()),
+        _ => return Err(expected_url_message()),
     };
     let authority = rest.strip_suffix('/').unwrap_or(rest);
     let has_port = authority
@@ -349,20 +354,20 @@ fn url(text: &str) -> value::Parsed<LdapUrl> {
         (false, true) => format!("{authority}:636"),
         (false, false) => format!("{authority}:389"),
     };
-    let with_port = value::host_port(&with_port).map_err(|_| expected_url())?;
-    let (host, port) = with_port.rsplit_once(':').ok_or_else(expected_url)?;
+    let with_port = value::host_port(&with_port).map_err(|_| expected_url_message())?;
+    let (host, port) = with_port.rsplit_once(':').ok_or_else(expected_url_message)?;
     if host.contains(['@', '?', '%']) {
-        return Err(expected_url());
+        return Err(expected_url_message());
     }
     Ok(LdapUrl {
         is_tls,
         host: host.to_owned(),
-        port: port.parse().map_err(|_| expected_url())?,
+        port: port.parse().map_err(|_| expected_url_message())?,
     })
 }
 
 /// Parses a search filter, which must contain `%s`. Otherwise it would find the same entry for every name.
-fn filter_with_name(text: &str) -> value::Parsed<String> {
+fn parse_filter_with_placeholder(text: &str) -> value::ParseResult<String> {
     let opened = text.matches('(').count();
     let is_filter = text.starts_with('(') && text.ends_with(')') && opened == text.matches(')').count();
     if !is_filter || !text.contains("=%s") {

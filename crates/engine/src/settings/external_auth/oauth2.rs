@@ -1,6 +1,6 @@
 //! The r-nacos variables for a plain OAuth 2 identity provider. As in r-nacos, they apply only if OAuth 2 is enabled.
 
-use super::oidc::{Oidc, Provider, address, callback};
+use super::oidc::{Oidc, Provider, parse_callback_url, parse_provider_url};
 use super::{GroupRoles, Secret, StoredSecret, parse_or_report, parse_r_nacos_role};
 use crate::settings::{Sources, value};
 
@@ -16,7 +16,7 @@ const SCOPES: &str = "RNACOS_OAUTH2_SCOPES";
 const USERNAME_CLAIM: &str = "RNACOS_OAUTH2_USERNAME_CLAIM_NAME";
 const NICKNAME_CLAIM: &str = "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME";
 const DEFAULT_ROLE: &str = "RNACOS_OAUTH2_USER_DEFAULT_ROLE";
-const BUTTON: &str = "RNACOS_OAUTH2_BUTTON";
+const BUTTON_LABEL_SETTING: &str = "RNACOS_OAUTH2_BUTTON";
 
 /// The raw setting values. All are read on every start, so that `--print-settings` shows them.
 struct RawOauth2Settings {
@@ -35,9 +35,9 @@ struct RawOauth2Settings {
 }
 
 impl RawOauth2Settings {
-    fn take(sources: &mut Sources) -> RawOauth2Settings {
+    fn from_sources(sources: &mut Sources) -> RawOauth2Settings {
         let client_secret = sources.take_secret(CLIENT_SECRET, |text| Ok(Secret::new(text.to_owned())));
-        let mut text = |name| sources.take_optional(name, value::text);
+        let mut text = |name| sources.take_optional(name, value::parse_string);
         RawOauth2Settings {
             client_id: text(CLIENT_ID),
             client_secret,
@@ -50,7 +50,7 @@ impl RawOauth2Settings {
             username_claim: text(USERNAME_CLAIM),
             nickname_claim: text(NICKNAME_CLAIM),
             default_role: text(DEFAULT_ROLE),
-            button: text(BUTTON),
+            button: text(BUTTON_LABEL_SETTING),
         }
     }
 
@@ -68,19 +68,19 @@ impl RawOauth2Settings {
             return None;
         };
         let name = if given.is_some() { name } else { SERVER_URL };
-        parse_or_report(sources, name, &text, address)
+        parse_or_report(sources, name, &text, parse_provider_url)
     }
 }
 
 /// Reads the OAuth 2 settings. `None` if OAuth 2 is disabled, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     let is_on = sources.take(ENABLE, value::boolean, || false);
-    let texts = RawOauth2Settings::take(sources);
+    let texts = RawOauth2Settings::from_sources(sources);
     if !is_on {
         return None;
     }
     for name in [CLIENT_ID, CLIENT_SECRET, REDIRECT_URI] {
-        if !sources.has(name) {
+        if !sources.is_set(name) {
             sources.report_error(name, &format!("required by {ENABLE}"));
         }
     }
@@ -92,7 +92,12 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     );
     let token = texts.address(sources, TOKEN_URL, texts.token.as_ref(), "/oauth/token");
     let user_info = texts.address(sources, USERINFO_URL, texts.user_info.as_ref(), "/oauth/userinfo");
-    let redirect_url = parse_or_report(sources, REDIRECT_URI, texts.redirect_uri.as_deref()?, callback);
+    let redirect_url = parse_or_report(
+        sources,
+        REDIRECT_URI,
+        texts.redirect_uri.as_deref()?,
+        parse_callback_url,
+    );
     let mut roles = GroupRoles::default();
     if let Some(text) = &texts.default_role {
         roles.of_all = parse_or_report(sources, DEFAULT_ROLE, text, parse_r_nacos_role);

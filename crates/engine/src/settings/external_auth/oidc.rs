@@ -11,12 +11,12 @@ const SCOPES: &str = "RNACOS_OIDC_SCOPES";
 const USER_CLAIM: &str = "RNACOS_OIDC_USER_CLAIM";
 const GROUPS_CLAIM: &str = "RNACOS_OIDC_GROUPS_CLAIM";
 const ROLES: &str = "RNACOS_OIDC_ROLES";
-const BUTTON: &str = "RNACOS_OIDC_BUTTON";
+const BUTTON_LABEL_SETTING: &str = "RNACOS_OIDC_BUTTON";
 const REDIRECT_URL: &str = "RNACOS_OIDC_REDIRECT_URL";
 const AUDIENCE: &str = "RNACOS_OIDC_AUDIENCE";
 
 /// Paths on this server to which a provider may redirect users. The second one is the r-nacos path.
-pub const CALLBACKS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/login"];
+pub const CALLBACK_PATHS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/login"];
 
 /// The identity provider, and how its claims are mapped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,30 +116,30 @@ struct RawOidcSettings {
 }
 
 impl RawOidcSettings {
-    fn take(sources: &mut Sources) -> RawOidcSettings {
+    fn from_sources(sources: &mut Sources) -> RawOidcSettings {
         let scopes = |text: &str| {
             let has_id = text.split_whitespace().any(|scope| scope == "openid");
             let expected = "expected space-separated scopes that include `openid`";
             has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
         };
         RawOidcSettings {
-            issuer: sources.take_optional(ISSUER, address),
-            client_id: sources.take_optional(CLIENT_ID, value::text),
+            issuer: sources.take_optional(ISSUER, parse_provider_url),
+            client_id: sources.take_optional(CLIENT_ID, value::parse_string),
             client_secret: stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
-            redirect_url: sources.take_optional(REDIRECT_URL, callback),
+            redirect_url: sources.take_optional(REDIRECT_URL, parse_callback_url),
             scopes: sources.take_optional(SCOPES, scopes),
-            user_claim: sources.take_optional(USER_CLAIM, value::text),
-            groups_claim: sources.take_optional(GROUPS_CLAIM, value::text),
+            user_claim: sources.take_optional(USER_CLAIM, value::parse_string),
+            groups_claim: sources.take_optional(GROUPS_CLAIM, value::parse_string),
             roles: sources.take_optional(ROLES, group_roles),
-            button: sources.take_optional(BUTTON, value::title),
-            audience: sources.take_optional(AUDIENCE, value::text),
+            button: sources.take_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
+            audience: sources.take_optional(AUDIENCE, value::parse_string),
         }
     }
 }
 
 /// Reads the OIDC settings. `None` if no provider is configured, or if settings are missing, which prevents startup.
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
-    let texts = RawOidcSettings::take(sources);
+    let texts = RawOidcSettings::from_sources(sources);
     let all = [
         ISSUER,
         CLIENT_ID,
@@ -150,15 +150,15 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         USER_CLAIM,
         GROUPS_CLAIM,
         ROLES,
-        BUTTON,
+        BUTTON_LABEL_SETTING,
         AUDIENCE,
     ];
-    let given = all.into_iter().find(|name| sources.has(name))?;
+    let given = all.into_iter().find(|name| sources.is_set(name))?;
     for (name, is_given) in [
-        (ISSUER, sources.has(ISSUER)),
-        (CLIENT_ID, sources.has(CLIENT_ID)),
+        (ISSUER, sources.is_set(ISSUER)),
+        (CLIENT_ID, sources.is_set(CLIENT_ID)),
         (CLIENT_SECRET, texts.client_secret.is_some()),
-        (REDIRECT_URL, sources.has(REDIRECT_URL)),
+        (REDIRECT_URL, sources.is_set(REDIRECT_URL)),
     ] {
         if !is_given {
             sources.report_error(name, &format!("required when {given} is set"));
@@ -183,7 +183,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
 }
 
 /// Parses an HTTP URL without credentials.
-pub(super) fn address(text: &str) -> value::Parsed<String> {
+pub(super) fn parse_provider_url(text: &str) -> value::ParseResult<String> {
     let expected = || "expected a URL such as https://login.example.com".to_owned();
     let uri: http::Uri = text.parse().map_err(|_| expected())?;
     let is_http = matches!(uri.scheme_str(), Some("http" | "https"));
@@ -198,10 +198,13 @@ pub(super) fn address(text: &str) -> value::Parsed<String> {
 }
 
 /// Parses a URL of this server that the provider may redirect users to.
-pub(super) fn callback(text: &str) -> value::Parsed<String> {
-    let expected = format!("expected a URL of this server that ends with {}", CALLBACKS[0]);
-    let url = address(text).map_err(|_| expected.clone())?;
-    if CALLBACKS.iter().any(|path| url.ends_with(path)) {
+pub(super) fn parse_callback_url(text: &str) -> value::ParseResult<String> {
+    let expected = format!(
+        "expected a URL of this server that ends with {}",
+        CALLBACK_PATHS[0]
+    );
+    let url = parse_provider_url(text).map_err(|_| expected.clone())?;
+    if CALLBACK_PATHS.iter().any(|path| url.ends_with(path)) {
         Ok(url)
     } else {
         Err(expected)

@@ -3,7 +3,7 @@
 use super::*;
 use crate::settings::{Mistakes, Settings};
 
-const DIRECTORY: [(&str, &str); 4] = [
+const LDAP_SETTINGS_FIXTURE: [(&str, &str); 4] = [
     ("RNACOS_LDAP_URL", "ldaps://ldap.example.com"),
     ("RNACOS_LDAP_BIND_DN", "cn=rnacos,dc=example,dc=com"),
     ("RNACOS_LDAP_BIND_PASSWORD", "hunter2"),
@@ -16,24 +16,30 @@ fn external_auth_settings(pairs: &[(&str, &str)]) -> Result<Company, Mistakes> {
 
 /// Returns the names of the invalid settings, and the complete error message.
 fn setting_errors(pairs: &[(&str, &str)]) -> (Vec<String>, String) {
-    let mistakes = external_auth_settings(pairs).expect_err("a mistake");
-    let text = mistakes.to_string();
-    (mistakes.0.into_iter().map(|mistake| mistake.name).collect(), text)
+    let errors = external_auth_settings(pairs).expect_err("a mistake");
+    let text = errors.to_string();
+    (errors.0.into_iter().map(|error| error.name).collect(), text)
 }
 
 #[test]
 fn ldap_needs_three_settings_and_has_defaults() {
     assert!(!external_auth_settings(&[]).unwrap().is_used());
-    let ldap = external_auth_settings(&DIRECTORY).unwrap().ldap.unwrap();
+    let ldap = external_auth_settings(&LDAP_SETTINGS_FIXTURE)
+        .unwrap()
+        .ldap
+        .unwrap();
     assert_eq!(ldap.urls[0].to_string(), "ldaps://ldap.example.com:636");
     assert_eq!(ldap.exposure_warning(), None);
     assert!(matches!(&ldap.login, LdapLogin::Search { filter, .. } if filter == "(uid=%s)"));
     assert!(!format!("{ldap:?}").contains("hunter2"));
-    let without_account = [DIRECTORY[0], DIRECTORY[3]];
+    let without_account = [LDAP_SETTINGS_FIXTURE[0], LDAP_SETTINGS_FIXTURE[3]];
     let ldap = external_auth_settings(&without_account).unwrap().ldap.unwrap();
     let both = ["cn", "uid"].map(|name| format!("{name}=%s,ou=people,dc=example,dc=com"));
     assert!(matches!(&ldap.login, LdapLogin::Direct { dns, .. } if *dns == both));
-    let several = [("RNACOS_LDAP_URL", "ldap://a, ldap://[::1]:1389"), DIRECTORY[3]];
+    let several = [
+        ("RNACOS_LDAP_URL", "ldap://a, ldap://[::1]:1389"),
+        LDAP_SETTINGS_FIXTURE[3],
+    ];
     let ldap = external_auth_settings(&several).unwrap().ldap.unwrap();
     let urls: Vec<_> = ldap.urls.iter().map(ToString::to_string).collect();
     assert_eq!(urls, ["ldap://a:389", "ldap://[::1]:1389"]);
@@ -48,7 +54,10 @@ fn incomplete_ldap_settings_fail_and_name_missing_ones() {
         (2, "RNACOS_LDAP_BIND_PASSWORD"),
         (3, "RNACOS_LDAP_USER_BASE_DN"),
     ] {
-        let given = DIRECTORY.iter().enumerate().filter(|(at, _)| *at != left_out);
+        let given = LDAP_SETTINGS_FIXTURE
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| *at != left_out);
         let given: Vec<_> = given.map(|(_, pair)| *pair).collect();
         let (names, text) = setting_errors(&given);
         assert_eq!(names, [missing]);
@@ -75,14 +84,14 @@ fn incomplete_ldap_settings_fail_and_name_missing_ones() {
         ),
         (("RNACOS_LDAP_USER_DN", "uid=%s"), "RNACOS_LDAP_USER_DN"),
     ] {
-        let (names, text) = setting_errors(&[&DIRECTORY[..], &[setting]].concat());
+        let (names, text) = setting_errors(&[&LDAP_SETTINGS_FIXTURE[..], &[setting]].concat());
         assert!(names.contains(&name.to_owned()), "{setting:?}: {text}");
         assert!(!text.contains("hunter2"), "{text}");
     }
 }
 
 #[test]
-fn groups_map_to_roles_and_may_be_full_dns() {
+fn groups_map_to_roles_and_may_be_distinguished_names() {
     let roles = group_roles("ROLE_ADMIN=cn=ops,dc=a; shop=/shop/dev;ops=/shop/dev;").unwrap();
     assert_eq!(roles.groups().next(), Some(("ROLE_ADMIN", "cn=ops,dc=a")));
     assert_eq!(
@@ -136,8 +145,8 @@ fn r_nacos_variables_keep_their_meaning() {
 
 #[test]
 fn secret_file_can_be_replaced() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("password");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("password");
     let secret = StoredSecret::File(path.clone());
     assert!(secret.read().unwrap_err().to_string().contains("password"));
     for (text, expected) in [("one\n", "one"), ("two three\r\n", "two three")] {
@@ -148,7 +157,7 @@ fn secret_file_can_be_replaced() {
     assert!(secret.read().is_err());
 }
 
-const PROVIDER: [(&str, &str); 4] = [
+const OIDC_SETTINGS_FIXTURE: [(&str, &str); 4] = [
     ("RNACOS_OIDC_ISSUER", "https://login.example.com"),
     ("RNACOS_OIDC_CLIENT_ID", "rnacos"),
     ("RNACOS_OIDC_CLIENT_SECRET", "hunter2"),
@@ -160,7 +169,7 @@ const PROVIDER: [(&str, &str); 4] = [
 
 #[test]
 fn oidc_needs_four_settings_and_has_defaults() {
-    let company = external_auth_settings(&PROVIDER).unwrap();
+    let company = external_auth_settings(&OIDC_SETTINGS_FIXTURE).unwrap();
     assert!(company.is_used() && company.exposure().next().is_none());
     let oidc = company.oidc.unwrap();
     assert_eq!(oidc.scopes, "openid profile email");
@@ -170,8 +179,11 @@ fn oidc_needs_four_settings_and_has_defaults() {
 
 #[test]
 fn incomplete_oidc_settings_prevent_startup() {
-    for (left_out, (missing, _)) in PROVIDER.into_iter().enumerate() {
-        let given = PROVIDER.into_iter().enumerate().filter(|(at, _)| *at != left_out);
+    for (left_out, (missing, _)) in OIDC_SETTINGS_FIXTURE.into_iter().enumerate() {
+        let given = OIDC_SETTINGS_FIXTURE
+            .into_iter()
+            .enumerate()
+            .filter(|(at, _)| *at != left_out);
         let given: Vec<_> = given.map(|(_, pair)| pair).collect();
         let (names, text) = setting_errors(&given);
         assert_eq!(names, [missing]);
@@ -182,7 +194,10 @@ fn incomplete_oidc_settings_prevent_startup() {
         ("RNACOS_OIDC_ROLES", "ROLE_ADMIN=ops"),
         ("RNACOS_OIDC_AUDIENCE", "api"),
     ] {
-        assert_eq!(setting_errors(&[alone]).0, PROVIDER.map(|(name, _)| name));
+        assert_eq!(
+            setting_errors(&[alone]).0,
+            OIDC_SETTINGS_FIXTURE.map(|(name, _)| name)
+        );
     }
     for (name, value) in [
         ("RNACOS_OIDC_ISSUER", "login.example.com"),
@@ -192,7 +207,7 @@ fn incomplete_oidc_settings_prevent_startup() {
         ("RNACOS_OIDC_ROLES", "ops"),
         ("RNACOS_OIDC_CLIENT_SECRET_FILE", "secret"),
     ] {
-        let others = PROVIDER.into_iter().filter(|(one, _)| *one != name);
+        let others = OIDC_SETTINGS_FIXTURE.into_iter().filter(|(one, _)| *one != name);
         let all: Vec<_> = others.chain([(name, value)]).collect();
         assert_eq!(setting_errors(&all).0, [name], "{value}");
     }
@@ -202,7 +217,7 @@ fn incomplete_oidc_settings_prevent_startup() {
 fn disabling_password_login_requires_external_auth() {
     let off = ("RNACOS_PASSWORD_LOGIN", "false");
     assert_eq!(setting_errors(&[off]).0, ["RNACOS_PASSWORD_LOGIN"]);
-    let with = [&PROVIDER[..], &[off]].concat();
+    let with = [&OIDC_SETTINGS_FIXTURE[..], &[off]].concat();
     assert!(!external_auth_settings(&with).unwrap().with_passwords);
 }
 
@@ -240,6 +255,6 @@ fn r_nacos_oauth2_applies_only_if_enabled() {
         "RNACOS_OAUTH2_USERINFO_URL",
     ];
     assert_eq!(setting_errors(&theirs[..1]).0, missing);
-    let both = [&theirs[..], &PROVIDER[..]].concat();
+    let both = [&theirs[..], &OIDC_SETTINGS_FIXTURE[..]].concat();
     assert_eq!(setting_errors(&both).0, ["RNACOS_OAUTH2_ENABLE"]);
 }

@@ -13,7 +13,7 @@ use sha2::Sha256;
 
 use super::super::keys::Keys;
 use super::super::token::{InvalidProviderToken, UnverifiedToken};
-use super::{AccessTokenError, logins};
+use super::{AccessTokenError, test_authenticator};
 use support::provider::{MockProvider, now_s, sign};
 
 /// A key that only these tests use.
@@ -25,7 +25,7 @@ fn claims() -> Value {
     json!({"iss": ISSUER, "aud": "api", "client_id": "ci", "exp": now_s() + 60})
 }
 
-fn checked(token: &str, keys: &Keys) -> Option<InvalidProviderToken> {
+fn validation_error(token: &str, keys: &Keys) -> Option<InvalidProviderToken> {
     let token = UnverifiedToken::parse(token).expect("a token");
     token.check(keys, ISSUER, now_s()).err()
 }
@@ -52,24 +52,31 @@ fn key_determines_signature_algorithm() {
         signed("PS256", &RSA_PSS_SHA256),
     ];
     let open = keys(&json!([rsa]));
-    assert_eq!((checked(&pkcs1, &open), checked(&pss, &open)), (None, None));
+    assert_eq!(
+        (validation_error(&pkcs1, &open), validation_error(&pss, &open)),
+        (None, None)
+    );
     for (algorithm, encoding) in [
         ("RS384", &signature::RSA_PKCS1_SHA384 as &dyn RsaEncoding),
         ("RS512", &signature::RSA_PKCS1_SHA512),
         ("PS384", &signature::RSA_PSS_SHA384),
         ("PS512", &signature::RSA_PSS_SHA512),
     ] {
-        assert_eq!(checked(&signed(algorithm, encoding), &open), None, "{algorithm}");
+        assert_eq!(
+            validation_error(&signed(algorithm, encoding), &open),
+            None,
+            "{algorithm}"
+        );
     }
     let mut only = rsa.clone();
     only["alg"] = "RS256".into();
     let only = keys(&json!([only]));
     assert_eq!(
-        (checked(&pkcs1, &only), checked(&pss, &only)),
+        (validation_error(&pkcs1, &only), validation_error(&pss, &only)),
         (None, Some(InvalidProviderToken::Signature))
     );
     assert_eq!(
-        checked(&signed("PS256", &RSA_PKCS1_SHA256), &open),
+        validation_error(&signed("PS256", &RSA_PKCS1_SHA256), &open),
         Some(InvalidProviderToken::Signature)
     );
 
@@ -86,14 +93,14 @@ fn key_determines_signature_algorithm() {
     };
     let both = keys(&json!([rsa, p256, {"kty": "oct", "k": "AAAA"}, {"kty": "new"}]));
     for header in [json!({"alg": "ES256", "kid": "b"}), json!({"alg": "ES256"})] {
-        assert_eq!(checked(&with_ecdsa(header), &both), None);
+        assert_eq!(validation_error(&with_ecdsa(header), &both), None);
     }
     for header in [
         json!({"alg": "ES256", "kid": "a"}),
         json!({"alg": "ES384", "kid": "b"}),
     ] {
         assert_eq!(
-            checked(&with_ecdsa(header), &both),
+            validation_error(&with_ecdsa(header), &both),
             Some(InvalidProviderToken::Signature)
         );
     }
@@ -114,11 +121,11 @@ fn unverifiable_token_is_not_reported_as_bad_signature() {
         })
     };
     let p384 = keys(&json!([{"kty": "EC", "crv": "P-384", "x": x, "y": y}]));
-    assert_eq!(checked(&signed("ES384"), &p384), None);
+    assert_eq!(validation_error(&signed("ES384"), &p384), None);
     let unusable =
         keys(&json!([{"kty": "OKP", "crv": "Ed448", "x": x}, {"kty": "RSA", "n": x, "e": "AQAB"}]));
     assert_eq!(
-        checked(&signed("EdDSA"), &unusable),
+        validation_error(&signed("EdDSA"), &unusable),
         Some(InvalidProviderToken::NoKey)
     );
     for algorithm in ["HS256", "ES512"] {
@@ -132,7 +139,7 @@ fn unverifiable_token_is_not_reported_as_bad_signature() {
 #[tokio::test]
 async fn token_signed_with_public_data_is_rejected() {
     let provider = MockProvider::start().await;
-    let logins = logins(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
+    let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let claims = json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": now_s() + 60});
     assert!(matches!(
         logins
@@ -169,7 +176,7 @@ async fn token_signed_with_public_data_is_rejected() {
 async fn applications_authenticate_with_access_tokens() {
     let provider = MockProvider::start().await;
     let audience = [("RNACOS_OIDC_AUDIENCE", "api")];
-    let logins_here = logins(&provider, &audience);
+    let logins_here = test_authenticator(&provider, &audience);
     let program = async |claims: Value| {
         logins_here
             .authenticate_application(&provider.token(claims))
@@ -257,7 +264,7 @@ async fn applications_authenticate_with_access_tokens() {
         None
     );
     assert_eq!(logins_here.authenticate_application("a.b.c").await, None);
-    let off = logins(&provider, &[]);
+    let off = test_authenticator(&provider, &[]);
     assert_eq!(
         off.authenticate_application(&provider.token(json!({"aud": "api", "azp": "shop-ci"})))
             .await,

@@ -40,15 +40,15 @@ fn digests(points: impl IntoIterator<Item = (u64, u64)>) -> MemberDigests {
 }
 
 /// A round in which each member reports its state after one entry.
-fn round(comparison: &mut Comparison, count: u64, said: &[(u64, u64, u64)]) -> Vec<Divergence> {
-    let digests = said
+fn run_round(comparison: &mut Comparison, count: u64, output: &[(u64, u64, u64)]) -> Vec<Divergence> {
+    let digests = output
         .iter()
         .map(|(node, index, history)| (NodeId(*node), digests([(*index, *history)])));
-    comparison.round(&members(count), &digests.collect());
+    comparison.evaluate_round(&members(count), &digests.collect());
     comparison.divergences(&members(count))
 }
 
-fn names(found: &[Divergence]) -> Vec<(u64, Vec<u64>, bool)> {
+fn summarize_divergences(found: &[Divergence]) -> Vec<(u64, Vec<u64>, bool)> {
     let name = |found: &Divergence| {
         let from = found.from.iter().map(|node| node.0).collect();
         (found.node.0, from, found.from_majority)
@@ -59,43 +59,49 @@ fn names(found: &[Divergence]) -> Vec<(u64, Vec<u64>, bool)> {
 #[test]
 fn divergent_minority_is_reported_in_second_round() {
     let mut comparison = Comparison::default();
-    assert_eq!(round(&mut comparison, 3, &[(1, 5, 0), (2, 5, 0), (3, 5, 0)]), []);
-    let said = [(1, 9, 0), (2, 9, 1), (3, 9, 0)];
-    assert_eq!(round(&mut comparison, 3, &said), [], "one round is none");
-    let found = round(&mut comparison, 3, &said);
-    assert_eq!(names(&found), [(2, vec![1, 3], true)]);
+    assert_eq!(
+        run_round(&mut comparison, 3, &[(1, 5, 0), (2, 5, 0), (3, 5, 0)]),
+        []
+    );
+    let output = [(1, 9, 0), (2, 9, 1), (3, 9, 0)];
+    assert_eq!(run_round(&mut comparison, 3, &output), [], "one round is none");
+    let found = run_round(&mut comparison, 3, &output);
+    assert_eq!(summarize_divergences(&found), [(2, vec![1, 3], true)]);
     assert_eq!((found[0].since, found[0].equal), (Index(9), Index(5)));
-    assert_eq!(comparison.differing_from(NodeId(1)), [NodeId(2)]);
-    assert_eq!(comparison.differing_from(NodeId(2)), [NodeId(1), NodeId(3)]);
+    assert_eq!(comparison.differing_members(NodeId(1)), [NodeId(2)]);
+    assert_eq!(comparison.differing_members(NodeId(2)), [NodeId(1), NodeId(3)]);
 }
 
 #[test]
 fn no_member_is_blamed_without_agreeing_majority() {
     let mut comparison = Comparison::default();
-    let said = [(1, 9, 0), (3, 9, 1)];
-    round(&mut comparison, 3, &said);
-    assert_eq!(names(&round(&mut comparison, 3, &said)), [(1, vec![3], false)]);
+    let output = [(1, 9, 0), (3, 9, 1)];
+    run_round(&mut comparison, 3, &output);
+    assert_eq!(
+        summarize_divergences(&run_round(&mut comparison, 3, &output)),
+        [(1, vec![3], false)]
+    );
     // Three members that all differ.
-    let said = [(1, 9, 0), (2, 9, 2), (3, 9, 1)];
-    round(&mut comparison, 3, &said);
-    let found = names(&round(&mut comparison, 3, &said));
+    let output = [(1, 9, 0), (2, 9, 2), (3, 9, 1)];
+    run_round(&mut comparison, 3, &output);
+    let found = summarize_divergences(&run_round(&mut comparison, 3, &output));
     assert_eq!(
         found,
         [(1, vec![2], false), (1, vec![3], false), (2, vec![3], false)]
     );
     // Two of four members are not a majority; three of five are.
     let mut comparison = Comparison::default();
-    let said = [(1, 9, 0), (2, 9, 0), (3, 9, 1), (4, 9, 1)];
-    round(&mut comparison, 4, &said);
+    let output = [(1, 9, 0), (2, 9, 0), (3, 9, 1), (4, 9, 1)];
+    run_round(&mut comparison, 4, &output);
     assert!(
-        round(&mut comparison, 4, &said)
+        run_round(&mut comparison, 4, &output)
             .iter()
             .all(|found| !found.from_majority)
     );
     let mut comparison = Comparison::default();
-    let said = [(1, 9, 0), (2, 9, 0), (3, 9, 0), (4, 9, 1), (5, 9, 1)];
-    round(&mut comparison, 5, &said);
-    let found = names(&round(&mut comparison, 5, &said));
+    let output = [(1, 9, 0), (2, 9, 0), (3, 9, 0), (4, 9, 1), (5, 9, 1)];
+    run_round(&mut comparison, 5, &output);
+    let found = summarize_divergences(&run_round(&mut comparison, 5, &output));
     assert_eq!(found, [(4, vec![1, 2, 3], true), (5, vec![1, 2, 3], true)]);
 }
 
@@ -104,29 +110,29 @@ fn divergence_ends_only_with_later_agreement() {
     let differ = || {
         let mut comparison = Comparison::default();
         for index in [9, 10] {
-            round(&mut comparison, 3, &[(1, index, 0), (2, index, 1), (3, index, 0)]);
+            run_round(&mut comparison, 3, &[(1, index, 0), (2, index, 1), (3, index, 0)]);
         }
         assert_eq!(comparison.divergences(&members(3)).len(), 1);
         comparison
     };
     let mut comparison = differ();
     assert_eq!(
-        round(&mut comparison, 3, &[(1, 99, 0), (3, 99, 0)]).len(),
+        run_round(&mut comparison, 3, &[(1, 99, 0), (3, 99, 0)]).len(),
         1,
         "silent"
     );
     assert_eq!(
-        round(&mut comparison, 3, &[(1, 99, 0), (2, 50, 0)]).len(),
+        run_round(&mut comparison, 3, &[(1, 99, 0), (2, 50, 0)]).len(),
         1,
         "no common point"
     );
     assert_eq!(
-        round(&mut comparison, 3, &[(1, 8, 0), (2, 8, 0)]).len(),
+        run_round(&mut comparison, 3, &[(1, 8, 0), (2, 8, 0)]).len(),
         1,
         "equal before it"
     );
     assert_eq!(
-        round(&mut comparison, 3, &[(1, 10, 0), (2, 10, 0), (3, 10, 0)]),
+        run_round(&mut comparison, 3, &[(1, 10, 0), (2, 10, 0), (3, 10, 0)]),
         [],
         "refilled"
     );
@@ -137,23 +143,23 @@ fn divergence_ends_only_with_later_agreement() {
         boot: Boot(2),
         ..digests([(4, 0)])
     };
-    let said = [
+    let output = [
         (NodeId(1), digests([(4, 0), (99, 0)])),
         (NodeId(2), again),
         (NodeId(3), digests([(4, 0)])),
     ];
-    comparison.round(&members(3), &said.into());
+    comparison.evaluate_round(&members(3), &output.into());
     assert_eq!(comparison.divergences(&members(3)), []);
     // A new incarnation of the node ID, or a removed member, is not compared with the old results.
     let mut comparison = differ();
-    comparison.round(&members(1), &BTreeMap::new());
+    comparison.evaluate_round(&members(1), &BTreeMap::new());
     assert_eq!(comparison.divergences(&members(1)), []);
     let mut comparison = differ();
     let mut replaced = members(3);
     if let Some(member) = replaced.members.get_mut(&NodeId(2)) {
         member.incarnation = Incarnation(7);
     }
-    comparison.round(&replaced, &BTreeMap::new());
+    comparison.evaluate_round(&replaced, &BTreeMap::new());
     assert_eq!(comparison.divergences(&replaced), []);
 }
 
@@ -161,20 +167,20 @@ fn divergence_ends_only_with_later_agreement() {
 fn newest_digest_decides_and_older_ones_locate_divergence() {
     let mut comparison = Comparison::default();
     for _ in 0..2 {
-        let said = [
+        let output = [
             (NodeId(1), digests([(64, 0), (128, 0), (192, 0), (200, 0)])),
             (NodeId(2), digests([(64, 0), (128, 1), (192, 1)])),
         ];
-        assert!(comparison.round(&members(2), &said.into()));
+        assert!(comparison.evaluate_round(&members(2), &output.into()));
     }
     let found = comparison.divergences(&members(2));
     assert_eq!((found[0].equal, found[0].since), (Index(64), Index(128)));
     // The states differed for a while although the logs were equal, and the differing data was then overwritten.
-    let said = [
+    let output = [
         (NodeId(1), digests([(128, 0), (256, 0)])),
         (NodeId(2), digests([(128, 1), (256, 0)])),
     ];
-    comparison.round(&members(2), &said.into());
+    comparison.evaluate_round(&members(2), &output.into());
     assert_eq!(comparison.divergences(&members(2)), []);
 }
 
@@ -200,7 +206,7 @@ fn only_logs_are_compared_across_digest_versions() {
                 (NodeId(1), digests([(9, 0)])),
                 (NodeId(2), said(definition, point)),
             ];
-            comparison.round(&members(2), &said.into());
+            comparison.evaluate_round(&members(2), &said.into());
         }
         assert_eq!(
             comparison.divergences(&members(2)).len(),
@@ -221,18 +227,18 @@ fn raft_conflict_is_reported_unless_digests_show_more() {
     for (applied, from_majority) in [(None, false), (Some(Index(8)), false), (Some(Index(9)), true)] {
         let mut found = Vec::new();
         add_conflict(&mut found, NodeId(1), conflict, applied);
-        assert_eq!(names(&found), [(1, vec![2], from_majority)]);
+        assert_eq!(summarize_divergences(&found), [(1, vec![2], from_majority)]);
         add_conflict(&mut found, NodeId(1), conflict, applied);
         assert_eq!(found.len(), 1);
         add_conflict(&mut found, NodeId(1), conflict, Some(Index(10)));
-        assert_eq!(names(&found), [(1, vec![2], true)]);
+        assert_eq!(summarize_divergences(&found), [(1, vec![2], true)]);
     }
     let mut comparison = Comparison::default();
-    let said = [(1, 9, 0), (2, 9, 1), (3, 9, 1)];
-    round(&mut comparison, 3, &said);
-    let mut found = round(&mut comparison, 3, &said);
+    let output = [(1, 9, 0), (2, 9, 1), (3, 9, 1)];
+    run_round(&mut comparison, 3, &output);
+    let mut found = run_round(&mut comparison, 3, &output);
     add_conflict(&mut found, NodeId(1), conflict, Some(Index(9)));
-    assert_eq!(names(&found), [(1, vec![2, 3], true)]);
+    assert_eq!(summarize_divergences(&found), [(1, vec![2, 3], true)]);
 }
 
 /// Members apply the same log at different speeds, report some of their digests or none, are restarted from earlier
@@ -253,7 +259,7 @@ fn only_different_history_causes_divergence() {
         let mut boots = [1u64; 3];
         for turn in 0..60u64 {
             let strays = turn >= 40;
-            let mut said = BTreeMap::new();
+            let mut output = BTreeMap::new();
             for node in 0..3 {
                 if !strays && below(8) == 0 {
                     boots[node] += 1;
@@ -272,15 +278,15 @@ fn only_different_history_causes_divergence() {
                     .filter(|_| strays || below(3) > 0);
                 let mut digests = digests(known.map(|index| (index, history(index))));
                 digests.boot = Boot(boots[node]);
-                said.insert(NodeId(node as u64 + 1), digests);
+                output.insert(NodeId(node as u64 + 1), digests);
             }
-            comparison.round(&members(3), &said);
-            let found = names(&comparison.divergences(&members(3)));
+            comparison.evaluate_round(&members(3), &output);
+            let found = summarize_divergences(&comparison.divergences(&members(3)));
             if !strays {
                 assert_eq!(found, [], "seed {seed} turn {turn}");
             }
         }
-        let found = names(&comparison.divergences(&members(3)));
+        let found = summarize_divergences(&comparison.divergences(&members(3)));
         assert_eq!(found, [(2, vec![1, 3], true)], "seed {seed}");
     }
 }

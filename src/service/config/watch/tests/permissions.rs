@@ -1,37 +1,47 @@
 //! Clients that listen to configs without the permission to read them.
 
-use super::withheld::review;
+use super::withheld::recheck_permissions;
 use super::*;
 use crate::service::access::review::PermissionReview;
 
-fn is_open(key: &ConfigKey) -> bool {
+fn is_readable(key: &ConfigKey) -> bool {
     key.data_id() != "secret"
 }
 
-fn counts(reviewed: PermissionReview) -> (usize, usize, usize) {
+fn review_counts(reviewed: PermissionReview) -> (usize, usize, usize) {
     (reviewed.ended, reviewed.revived, reviewed.withheld)
 }
 
 #[tokio::test(start_paused = true)]
 async fn withheld_config_notifies_once_permitted() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1"), ("same", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        let withheld = vec![listened("secret", "0"), listened("same", "1")];
+        let withheld = vec![listened_config("secret", "0"), listened_config("same", "1")];
         watch.withhold(withheld).expect("room");
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&[])
+        );
         node.publish("secret", "2");
         settle().await;
-        assert_eq!(client.notified(), [""; 0]);
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         assert_eq!(
-            (watch.len(), counts(review(&*node, &watch, &mut |_| true))),
+            (
+                watch.len(),
+                review_counts(recheck_permissions(&*node, &watch, &mut |_| true))
+            ),
             (1, (0, 2, 0))
         );
         settle().await;
-        assert_eq!(client.notified(), ["secret"], "the other one has not changed");
+        assert_eq!(
+            client.notified_data_ids(),
+            ["secret"],
+            "the other one has not changed"
+        );
         node.publish("same", "2");
         settle().await;
-        assert_eq!(client.notified(), ["same"]);
+        assert_eq!(client.notified_data_ids(), ["same"]);
     })
     .await;
 }
@@ -39,28 +49,37 @@ async fn withheld_config_notifies_once_permitted() {
 #[tokio::test(start_paused = true)]
 async fn revoked_permission_stops_only_affected_notifications() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("secret", "1")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]));
-        assert_eq!(counts(review(&*node, &watch, &mut |key| is_open(key))), (1, 0, 1));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(
+            review_counts(recheck_permissions(&*node, &watch, &mut |key| is_readable(key))),
+            (1, 0, 1)
+        );
         node.publish("secret", "2");
         node.publish("a", "2");
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
-        assert_eq!(counts(review(&*node, &watch, &mut |_| true)), (0, 1, 0));
+        assert_eq!(client.notified_data_ids(), ["a"]);
+        assert_eq!(
+            review_counts(recheck_permissions(&*node, &watch, &mut |_| true)),
+            (0, 1, 0)
+        );
         settle().await;
-        assert_eq!(client.notified(), ["secret"]);
+        assert_eq!(client.notified_data_ids(), ["secret"]);
         // The client was notified, so its version is unknown when the permission is revoked again.
-        review(&*node, &watch, &mut |key| is_open(key));
+        recheck_permissions(&*node, &watch, &mut |key| is_readable(key));
         node.publish("secret", "1");
-        review(&*node, &watch, &mut |_| true);
+        recheck_permissions(&*node, &watch, &mut |_| true);
         settle().await;
-        assert_eq!(client.notified(), ["secret"]);
+        assert_eq!(client.notified_data_ids(), ["secret"]);
         // A client that stops listening is removed, regardless of its permissions.
-        review(&*node, &watch, &mut |key| is_open(key));
+        recheck_permissions(&*node, &watch, &mut |key| is_readable(key));
         watch.unlisten([key("secret")].iter());
-        assert_eq!(counts(review(&*node, &watch, &mut |_| true)), (0, 0, 0));
+        assert_eq!(
+            review_counts(recheck_permissions(&*node, &watch, &mut |_| true)),
+            (0, 0, 0)
+        );
     })
     .await;
 }

@@ -2,32 +2,35 @@
 
 use super::*;
 
-fn seconds(client: &Client) -> Vec<u64> {
+fn notification_times_s(client: &Client) -> Vec<u64> {
     let notified = std::mem::take(&mut *client.notified.lock().unwrap());
     notified.into_iter().map(|(at, ..)| at).collect()
 }
 
-async fn wait(seconds: u64) {
+async fn sleep_seconds(seconds: u64) {
     tokio::time::sleep(Duration::from_secs(seconds)).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn client_that_does_not_refresh_gets_three_reminders() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&[])
+        );
         node.publish("a", "2");
-        wait(600).await;
-        assert_eq!(seconds(&client), [0, 6, 18, 42]);
+        sleep_seconds(600).await;
+        assert_eq!(notification_times_s(&client), [0, 6, 18, 42]);
         assert_eq!(client.counts.retried.load(Relaxed), 3);
         // Another change causes the same number of reminders.
         node.publish("a", "3");
-        wait(8).await;
-        assert_eq!(seconds(&client), [600, 606]);
+        sleep_seconds(8).await;
+        assert_eq!(notification_times_s(&client), [600, 606]);
         node.publish("a", "4");
-        wait(600).await;
-        assert_eq!(seconds(&client), [608, 614, 626, 650]);
+        sleep_seconds(600).await;
+        assert_eq!(notification_times_s(&client), [608, 614, 626, 650]);
     })
     .await;
 }
@@ -35,25 +38,31 @@ async fn client_that_does_not_refresh_gets_three_reminders() {
 #[tokio::test(start_paused = true)]
 async fn client_that_refreshes_gets_no_reminder() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     let has = [("a", "1"), ("b", "1"), ("c", "1")];
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &has).await, names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
         for name in ["a", "b", "c"] {
             node.publish(name, "2");
         }
-        wait(5).await;
-        let mut notified = client.notified();
+        sleep_seconds(5).await;
+        let mut notified = client.notified_data_ids();
         notified.sort();
         assert_eq!(notified, ["a", "b", "c"]);
         // One client listens again, one reads the config, and one stops listening.
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&["a"]));
-        assert_eq!(listens(&node, &watch, &[("a", "2")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&["a"])
+        );
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "2")]).await,
+            ok_names(&[])
+        );
         watch.record_read(&key("b"));
         watch.record_read(&key("unknown"));
         watch.unlisten([key("c")].iter());
-        wait(600).await;
-        assert_eq!(client.notified(), [""; 0]);
+        sleep_seconds(600).await;
+        assert_eq!(client.notified_data_ids(), [""; 0]);
     })
     .await;
 }
@@ -65,23 +74,29 @@ async fn reminders_recover_dropped_concurrent_notifications() {
     let all: Vec<String> = (0..30).map(|number| format!("config {number:02}")).collect();
     let pairs: Vec<(&str, &str)> = all.iter().map(|name| (&**name, "1")).collect();
     let node = ScriptedNode::new(&pairs);
-    let (watch, client) = (open(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(listens(&node, &watch, &pairs).await, names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &pairs).await, ok_names(&[]));
         for name in &all {
             node.publish(name, "2");
         }
         let mut heard = std::collections::BTreeSet::new();
         for _ in 0..1_000 {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            let Some(first) = client.notified().into_iter().next() else {
+            let Some(first) = client.notified_data_ids().into_iter().next() else {
                 continue;
             };
-            for changed in listens(&node, &watch, &[(&first, "1")]).await.expect("no limit") {
+            for changed in send_listen_request(&node, &watch, &[(&first, "1")])
+                .await
+                .expect("no limit")
+            {
                 tokio::time::sleep(Duration::from_millis(50)).await;
-                let forgotten = client.notified();
+                let forgotten = client.notified_data_ids();
                 assert!(forgotten.len() < 30, "{forgotten:?}");
-                assert_eq!(listens(&node, &watch, &[(&changed, "2")]).await, names(&[]));
+                assert_eq!(
+                    send_listen_request(&node, &watch, &[(&changed, "2")]).await,
+                    ok_names(&[])
+                );
                 heard.insert(changed);
             }
         }

@@ -3,7 +3,7 @@
 
 use super::*;
 
-fn rust<'a>(module: &'a str, namespace: &'a str) -> ListenerInfo<'a> {
+fn rust_sdk_listener<'a>(module: &'a str, namespace: &'a str) -> ListenerInfo<'a> {
     ListenerInfo {
         id: "1",
         ip: "ip",
@@ -15,37 +15,49 @@ fn rust<'a>(module: &'a str, namespace: &'a str) -> ListenerInfo<'a> {
     }
 }
 
-fn open_as(node: &ScriptedNode, who: &ListenerInfo<'_>) -> ConfigWatch {
+fn open_watch_for_client(node: &ScriptedNode, who: &ListenerInfo<'_>) -> ConfigWatch {
     ConfigWatch::new(&node.push, who, node.moment())
 }
 
-async fn wait(seconds: u64) {
+async fn sleep_seconds(seconds: u64) {
     tokio::time::sleep(Duration::from_secs(seconds)).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn change_between_read_and_listen_notifies() {
     let node = ScriptedNode::new(&[("a", "2"), ("b", "2")]);
-    let (watch, client) = (open_as(&node, &rust("config", "")), Client::default());
+    let (watch, client) = (
+        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
+        Client::default(),
+    );
     run_with_pusher(&node, &watch, &client, async {
-        wait(100).await;
-        assert_eq!(listens(&node, &watch, &[("a", "1")]).await, names(&["a"]));
+        sleep_seconds(100).await;
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("a", "1")]).await,
+            ok_names(&["a"])
+        );
         settle().await;
-        assert_eq!(client.notified(), ["a"]);
-        assert_eq!(listens(&node, &watch, &[("b", "2")]).await, names(&[]));
+        assert_eq!(client.notified_data_ids(), ["a"]);
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("b", "2")]).await,
+            ok_names(&[])
+        );
         // When the client compares its configs, it does read the response.
         let has = [("a", "1"), ("b", "1")];
-        assert_eq!(listens(&node, &watch, &has).await, names(&["a", "b"]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_names(&["a", "b"])
+        );
         settle().await;
-        assert_eq!(client.notified(), [""; 0]);
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         // A client that never sends a request is notified too, as soon as there is a leader.
         node.leader.send_replace(false);
-        assert!(listens(&node, &watch, &[("a", "0")]).await.is_err());
-        wait(20).await;
-        assert_eq!(client.notified(), [""; 0]);
+        assert!(send_listen_request(&node, &watch, &[("a", "0")]).await.is_err());
+        sleep_seconds(20).await;
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         node.leader.send_replace(true);
-        wait(1).await;
-        assert_eq!(client.notified(), ["a"]);
+        sleep_seconds(1).await;
+        assert_eq!(client.notified_data_ids(), ["a"]);
     })
     .await;
 }
@@ -54,30 +66,36 @@ async fn change_between_read_and_listen_notifies() {
 async fn unreported_configs_notify_after_reconnect() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     node.publish("a", "2");
-    wait(5).await;
-    let (watch, client) = (open_as(&node, &rust("config", "public")), Client::default());
+    sleep_seconds(5).await;
+    let (watch, client) = (
+        open_watch_for_client(&node, &rust_sdk_listener("config", "public")),
+        Client::default(),
+    );
     run_with_pusher(&node, &watch, &client, async {
-        wait(1).await;
+        sleep_seconds(1).await;
         let notified = std::mem::take(&mut *client.notified.lock().unwrap());
         let expected = (0, "a".to_owned(), "public".to_owned());
         assert_eq!(notified, [expected], "while it was away, in its own spelling");
         node.publish("b", "2");
-        wait(1).await;
-        assert_eq!(client.notified(), ["b"]);
+        sleep_seconds(1).await;
+        assert_eq!(client.notified_data_ids(), ["b"]);
         // For configs that the client has reported, there is one notification, as for any client.
-        assert_eq!(listens(&node, &watch, &[("b", "2")]).await, names(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &[("b", "2")]).await,
+            ok_names(&[])
+        );
         node.publish("b", "3");
         node.publish("c", "2");
-        wait(1).await;
-        let mut notified = client.notified();
+        sleep_seconds(1).await;
+        let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         assert_eq!(notified, ["b", "c"]);
-        wait(70).await;
-        client.notified();
+        sleep_seconds(70).await;
+        client.notified_data_ids();
         node.publish("a", "3");
-        wait(1).await;
+        sleep_seconds(1).await;
         assert_eq!(
-            client.notified(),
+            client.notified_data_ids(),
             [""; 0],
             "it has said what it listens to by now"
         );
@@ -88,12 +106,15 @@ async fn unreported_configs_notify_after_reconnect() {
 #[tokio::test(start_paused = true)]
 async fn unreadable_configs_do_not_notify() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
-    let (watch, client) = (open_as(&node, &rust("config", "")), Client::default());
+    let (watch, client) = (
+        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
+        Client::default(),
+    );
     run_with_pusher(&node, &watch, &client, async {
         node.publish("secret", "2");
         node.publish("a", "2");
-        wait(1).await;
-        assert_eq!(client.notified(), ["a"]);
+        sleep_seconds(1).await;
+        assert_eq!(client.notified_data_ids(), ["a"]);
     })
     .await;
 }
@@ -102,16 +123,20 @@ async fn unreadable_configs_do_not_notify() {
 async fn other_clients_get_no_speculative_notifications() {
     let java = ListenerInfo {
         agent: "Nacos-Java-Client:v3.0.3",
-        ..rust("config", "")
+        ..rust_sdk_listener("config", "")
     };
-    for who in [java, rust("naming", ""), rust("config", "other")] {
+    for who in [
+        java,
+        rust_sdk_listener("naming", ""),
+        rust_sdk_listener("config", "other"),
+    ] {
         let node = ScriptedNode::new(&[("a", "1")]);
         node.publish("a", "2");
-        let (watch, client) = (open_as(&node, &who), Client::default());
+        let (watch, client) = (open_watch_for_client(&node, &who), Client::default());
         run_with_pusher(&node, &watch, &client, async {
             node.publish("a", "3");
-            wait(80).await;
-            assert_eq!(client.notified(), [""; 0], "{who:?}");
+            sleep_seconds(80).await;
+            assert_eq!(client.notified_data_ids(), [""; 0], "{who:?}");
         })
         .await;
     }
@@ -124,14 +149,17 @@ async fn lagging_node_sends_no_speculative_notifications() {
     node.publish("a", "2");
     node.leader.send_replace(false);
     *node.lag.lock().unwrap() = vec![("a", "3")];
-    let (watch, client) = (open_as(&node, &rust("config", "")), Client::default());
+    let (watch, client) = (
+        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
+        Client::default(),
+    );
     run_with_pusher(&node, &watch, &client, async {
-        wait(30).await;
-        assert_eq!(client.notified(), [""; 0]);
+        sleep_seconds(30).await;
+        assert_eq!(client.notified_data_ids(), [""; 0]);
         node.leader.send_replace(true);
-        wait(1).await;
-        assert_eq!(node.md5_of("a"), Some(md5("3")));
-        let mut notified = client.notified();
+        sleep_seconds(1).await;
+        assert_eq!(node.current_md5("a"), Some(md5("3")));
+        let mut notified = client.notified_data_ids();
         notified.dedup();
         assert_eq!(notified, ["a"]);
     })
@@ -141,15 +169,18 @@ async fn lagging_node_sends_no_speculative_notifications() {
 #[tokio::test(start_paused = true)]
 async fn speculative_notifications_are_capped() {
     let node = ScriptedNode::new(&[]);
-    let (watch, client) = (open_as(&node, &rust("config", "")), Client::default());
+    let (watch, client) = (
+        open_watch_for_client(&node, &rust_sdk_listener("config", "")),
+        Client::default(),
+    );
     run_with_pusher(&node, &watch, &client, async {
         for round in 0..3 {
             for number in 0..800 {
                 node.publish(&format!("{round}-{number}"), "1");
             }
-            wait(1).await;
+            sleep_seconds(1).await;
         }
-        assert_eq!(client.notified().len(), 1_000);
+        assert_eq!(client.notified_data_ids().len(), 1_000);
     })
     .await;
 }
@@ -157,19 +188,22 @@ async fn speculative_notifications_are_capped() {
 #[tokio::test(start_paused = true)]
 async fn received_version_is_known_before_client_reports_it() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let watch = open_as(&node, &rust("config", ""));
+    let watch = open_watch_for_client(&node, &rust_sdk_listener("config", ""));
     let has = |content| vec![ClientConfigVersion::Md5(md5(content))];
     let known = || -> Vec<ClientConfigVersion> {
-        let clients = node.push.clients_of(&key("a")).into_iter();
+        let clients = node.push.listening_clients(&key("a")).into_iter();
         clients.map(|(_, seen)| seen).collect()
     };
-    assert_eq!(listens(&node, &watch, &[("a", "1")]).await, Ok(vec![]));
+    assert_eq!(
+        send_listen_request(&node, &watch, &[("a", "1")]).await,
+        Ok(vec![])
+    );
     node.publish("a", "2");
     assert_eq!(known(), has("1"));
     watch.record_received(&key("a"), md5("2"));
     assert_eq!(known(), has("2"));
     assert_eq!(
-        listens(&node, &watch, &[("a", "1")]).await,
+        send_listen_request(&node, &watch, &[("a", "1")]).await,
         Ok(vec!["a".to_owned()])
     );
     assert_eq!(known(), has("1"), "the client knows best");

@@ -2,16 +2,16 @@
 //! their subscriptions one by one. In the meantime, subscribers must not be notified that these instances are gone.
 //! Instances of dead clients must be removed in time.
 
-use crate::distro::GRACE_MS;
+use crate::distro::GRACE_PERIOD_MS;
 
 use super::*;
 
 /// Numbers of clients that die with the nodes, return immediately, and return late.
-const DEAD: usize = 4;
-const PROMPT: usize = 4;
-const LATE: usize = 4;
+const DEAD_CLIENTS: usize = 4;
+const IMMEDIATE_CLIENTS: usize = 4;
+const LATE_CLIENTS: usize = 4;
 /// Maximum pause of a client between restoring two subscriptions, in milliseconds.
-const PAUSE_MS: u64 = 12_000;
+const RESUBSCRIBE_PAUSE_MAX_MS: u64 = 12_000;
 
 /// A client that is connected and has not registered yet.
 struct RestoringClient {
@@ -24,52 +24,52 @@ struct RestoringClient {
     registers_ms: u64,
 }
 
-impl World {
-    pub(super) fn run_late(mut self) {
+impl DistroSimulation {
+    pub(super) fn run_late_client_scenario(mut self) {
         self.keeps = true;
-        for _ in 0..DEAD + PROMPT + LATE {
+        for _ in 0..DEAD_CLIENTS + IMMEDIATE_CLIENTS + LATE_CLIENTS {
             self.new_client();
             if let Some(client) = self.clients.last_mut() {
                 client.way = ClientTransport::Connected { to: None, next_ms: 0 };
             }
         }
         // Records must be persisted on their node and replicated to the others.
-        self.pass(40_000);
+        self.advance_time(40_000);
         for id in 1..=NODES {
             self.crash(id, false);
         }
-        for client in self.clients.iter_mut().take(DEAD) {
+        for client in self.clients.iter_mut().take(DEAD_CLIENTS) {
             client.alive = false;
         }
-        for client in self.clients.iter_mut().skip(DEAD + PROMPT) {
+        for client in self.clients.iter_mut().skip(DEAD_CLIENTS + IMMEDIATE_CLIENTS) {
             client.way = ClientTransport::Connected {
                 to: None,
                 next_ms: u64::MAX,
             };
         }
-        self.pass(1_000);
+        self.advance_time(1_000);
         for id in 1..=NODES {
             self.restart_node(id);
         }
         let restarted_ms = self.now_ms;
         let mut restoring: Vec<RestoringClient> = Vec::new();
-        for place in DEAD + PROMPT..DEAD + PROMPT + LATE {
-            self.pass(300);
+        for place in DEAD_CLIENTS + IMMEDIATE_CLIENTS..DEAD_CLIENTS + IMMEDIATE_CLIENTS + LATE_CLIENTS {
+            self.advance_time(300);
             restoring.push(self.start_late_client(place));
         }
         while !restoring.is_empty() {
             self.step();
-            restoring.retain_mut(|client| self.restore(client));
+            restoring.retain_mut(|client| self.step_restoring_client(client));
             self.assert_no_live_instance_removed();
-            if self.now_ms > restarted_ms + GRACE_MS + 8_000 {
+            if self.now_ms > restarted_ms + GRACE_PERIOD_MS + 8_000 {
                 self.assert_dead_instances_removed();
             }
         }
-        self.pass(CONVERGENCE_MS);
+        self.advance_time(CONVERGENCE_MS);
         self.assert_nodes_agree();
     }
 
-    fn pass(&mut self, ms: u64) {
+    fn advance_time(&mut self, ms: u64) {
         let end = self.now_ms + ms;
         while self.now_ms < end {
             self.step();
@@ -78,29 +78,29 @@ impl World {
 
     fn start_late_client(&mut self, place: usize) -> RestoringClient {
         let node = self.random.random_range(1..=NODES);
-        let connection = self.connection_of(place);
-        let there = self.clock(node);
+        let connection = self.new_connection_id(place);
+        let there = self.node_time_ms(node);
         let registry = &mut self.nodes.get_mut(&node).expect("one of them").registry;
         registry.on_client_connected(there, &connection);
         RestoringClient {
             place,
             node,
             connection,
-            next_ms: self.now_ms + self.random.random_range(0..PAUSE_MS),
+            next_ms: self.now_ms + self.random.random_range(0..RESUBSCRIBE_PAUSE_MAX_MS),
             registers_ms: self.now_ms + self.random.random_range(50_000..130_000),
         }
     }
 
     /// Advances a client that restores its subscriptions and then registers. Returns false once the client has
     /// registered.
-    fn restore(&mut self, client: &mut RestoringClient) -> bool {
+    fn step_restoring_client(&mut self, client: &mut RestoringClient) -> bool {
         if self.now_ms >= client.registers_ms {
             self.clients[client.place].way = ClientTransport::Connected { to: None, next_ms: 0 };
             return false;
         }
         if self.now_ms >= client.next_ms {
-            client.next_ms = self.now_ms + self.random.random_range(0..PAUSE_MS);
-            let there = self.clock(client.node);
+            client.next_ms = self.now_ms + self.random.random_range(0..RESUBSCRIBE_PAUSE_MAX_MS);
+            let there = self.node_time_ms(client.node);
             let node = self.nodes.get_mut(&client.node).expect("one of them");
             node.registry.on_client_restoring(there, &client.connection);
         }
@@ -110,9 +110,9 @@ impl World {
     fn assert_no_live_instance_removed(&self) {
         for client in self.clients.iter().filter(|client| client.alive) {
             for (id, node) in &self.nodes {
-                let shown = World::view_of(node, &client.service);
+                let shown = DistroSimulation::visible_instances(node, &client.service);
                 let is_told_away =
-                    node.serves_reads(self.clock(*id)) && !shown.contains_key(&client.endpoint.port);
+                    node.serves_reads(self.node_time_ms(*id)) && !shown.contains_key(&client.endpoint.port);
                 if is_told_away {
                     self.trace_records(client);
                 }
@@ -128,7 +128,7 @@ impl World {
     fn assert_dead_instances_removed(&self) {
         for client in self.clients.iter().filter(|client| !client.alive) {
             for (id, node) in &self.nodes {
-                let shown = World::view_of(node, &client.service);
+                let shown = DistroSimulation::visible_instances(node, &client.service);
                 assert!(
                     !shown.contains_key(&client.endpoint.port),
                     "seed {} at {} ms: node {id} still shows {}, which is dead",

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::nacos::{COPY_MARKER_KEY, Client, Nacos};
 use crate::follow::{
-    Comparison, Registered, RemoteWrite, RemovalGuard, ServiceSyncState, Side, SyncPlan, SyncRecord,
+    Registered, RemoteWrite, RemovalGuard, ServiceSyncSnapshot, ServiceSyncState, Side, SyncPlan, SyncRecord,
     SyncRules, WriteOperation, WriteTarget,
 };
 use crate::model::Endpoint;
-use crate::naming::{Instance, LocalInstances, OverridePatch, merged_with_copy};
+use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_synced_instance};
 
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
@@ -23,7 +23,7 @@ pub(super) struct Cluster {
     pub(super) written: usize,
 }
 
-fn with_marker(registered: &Registered) -> Arc<Instance> {
+fn with_sync_marker(registered: &Registered) -> Arc<Instance> {
     let instance = &registered.instance;
     Arc::new(Instance {
         metadata: instance
@@ -40,7 +40,7 @@ impl Cluster {
     pub(super) fn visible_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let copy = self.sides.copies.get(endpoint);
         let registered = match self.sides.clients.get(endpoint) {
-            Some(client) => merged_with_copy(&client.instance, copy),
+            Some(client) => merge_with_synced_instance(&client.instance, copy),
             None => Arc::clone(&self.sides.persistent.get(endpoint).or(copy)?.instance),
         };
         Some(self.sides.with_overrides(endpoint, &registered))
@@ -48,7 +48,7 @@ impl Cluster {
 
     pub(super) fn patch(&mut self, endpoint: &Endpoint, patch: &OverridePatch) {
         let set = self.sides.overrides.entry(endpoint.clone()).or_default();
-        *set = set.patched(patch);
+        *set = set.with_patch(patch);
     }
 
     /// Fails over to another node, which has only the sync records.
@@ -69,7 +69,7 @@ impl Cluster {
                 self.memory.remote_copy(endpoint),
             ) {
                 assert!(client.healthy);
-                nacos.register(endpoint, Client::Http, with_marker(content), true);
+                nacos.register(endpoint, Client::Http, with_sync_marker(content), true);
             }
         }
     }
@@ -77,7 +77,7 @@ impl Cluster {
     /// Compares both sides once. `is_lost` decides for each request whether it is dropped.
     pub(super) fn compare(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
         let now_ms = nacos.now_ms;
-        let plan = self.memory.compare(Comparison {
+        let plan = self.memory.compare(ServiceSyncSnapshot {
             now_ms,
             there: &nacos.list(self.contact),
             here: &self.sides,
@@ -93,7 +93,7 @@ impl Cluster {
         // Other services have a thousand instances.
         let judged = self
             .removals
-            .decide(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
+            .decide_removals(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
         for (side, endpoint) in judged.remove {
             match side {
                 None => drop(self.sides.copies.remove(&endpoint)),
@@ -109,7 +109,7 @@ impl Cluster {
                 return;
             }
             self.written += 1;
-            send(nacos, &write);
+            send_remote_write(nacos, &write);
         }
         for endpoint in plan.ended {
             self.store_sync_record(WriteTarget::Copy, &endpoint, None);
@@ -141,18 +141,18 @@ impl Cluster {
     }
 }
 
-fn send(nacos: &mut Nacos, write: &RemoteWrite) {
+fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
     let (endpoint, plain) = (&write.endpoint, Arc::clone(&write.registered.instance));
     match (write.verb, write.target) {
         (WriteOperation::Register, WriteTarget::Copy) => {
-            nacos.register(endpoint, Client::Http, with_marker(&write.registered), true)
+            nacos.register(endpoint, Client::Http, with_sync_marker(&write.registered), true)
         }
         (WriteOperation::Register, _) => nacos.register(endpoint, Client::Persistent, plain, false),
         (WriteOperation::Edit, WriteTarget::Copy) if !nacos.keeps_edits => {
-            nacos.edit(endpoint, with_marker(&write.registered))
+            nacos.edit(endpoint, with_sync_marker(&write.registered))
         }
         (WriteOperation::Edit, _) => nacos.edit(endpoint, plain),
-        (WriteOperation::Unmark, _) => nacos.unmark(endpoint),
+        (WriteOperation::Unmark, _) => nacos.remove_sync_marker(endpoint),
         (WriteOperation::Deregister, _) => {
             let record = nacos.deregister(endpoint, Client::Http);
             assert!(

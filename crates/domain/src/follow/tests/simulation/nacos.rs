@@ -59,7 +59,7 @@ impl Nacos {
         }
     }
 
-    fn changed(&mut self) {
+    fn schedule_list_refresh(&mut self) {
         self.renewed_ms.get_or_insert(self.now_ms + LIST_DELAY_MS);
     }
 
@@ -80,7 +80,7 @@ impl Nacos {
         if let Some((_, ends_ms)) = self.edits.get_mut(endpoint) {
             *ends_ms = None;
         }
-        self.changed();
+        self.schedule_list_refresh();
     }
 
     pub(super) fn deregister(&mut self, endpoint: &Endpoint, client: Client) -> Option<Record> {
@@ -91,7 +91,7 @@ impl Nacos {
         if self.records.keys().any(|(at, _)| at == endpoint) {
             self.doubled.insert(endpoint.clone(), self.now_ms);
         }
-        self.changed();
+        self.schedule_list_refresh();
         Some(record)
     }
 
@@ -112,10 +112,10 @@ impl Nacos {
         } else if let Some((_, record)) = self.records.iter_mut().find(|((at, _), _)| at == endpoint) {
             record.instance = instance;
         }
-        self.changed();
+        self.schedule_list_refresh();
     }
 
-    pub(super) fn unmark(&mut self, endpoint: &Endpoint) {
+    pub(super) fn remove_sync_marker(&mut self, endpoint: &Endpoint) {
         let (edit, _) = self
             .edits
             .get_mut(endpoint)
@@ -125,7 +125,7 @@ impl Nacos {
             .iter()
             .filter(|(name, _)| *name != COPY_MARKER_KEY)
             .collect();
-        self.changed();
+        self.schedule_list_refresh();
     }
 
     /// Edits and persistent instances survive a restart.
@@ -135,7 +135,7 @@ impl Nacos {
         self.renewed_ms = Some(self.now_ms);
     }
 
-    pub(super) fn advance_to(&mut self, now_ms: u64) {
+    pub(super) fn advance_time(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
         let records = self.records.iter();
         let expired = records
@@ -149,7 +149,11 @@ impl Nacos {
         if self.renewed_ms.take_if(|ms| *ms <= now_ms).is_some() {
             let shown = self.records.iter().map(|((endpoint, client), record)| {
                 let edit = self.edits.get(endpoint).cloned().unwrap_or_default().0;
-                (endpoint.clone(), *client, edit.apply_to(&record.instance))
+                (
+                    endpoint.clone(),
+                    *client,
+                    edit.apply_to_instance(&record.instance),
+                )
             });
             self.shown = shown.collect();
         }
@@ -161,7 +165,7 @@ impl Nacos {
     }
 
     /// Whether an operator edit expires at about this time although its instance is registered.
-    pub(super) fn loses_edit(&self, endpoint: &Endpoint) -> bool {
+    pub(super) fn is_edit_expiring(&self, endpoint: &Endpoint) -> bool {
         let since_ms = self.doubled.get(endpoint).map(|ms| self.now_ms - ms);
         since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
     }

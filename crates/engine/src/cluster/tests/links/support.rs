@@ -38,14 +38,14 @@ pub(super) struct RecordingLinkService {
 }
 
 impl LinkService for RecordingLinkService {
-    fn opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
+    fn on_link_opened(&self, kind: LinkKind, peer: NodeId, link: Link) {
         assert_eq!((link.kind(), link.peer()), (kind, peer));
         let older = self.open.lock().unwrap().insert((kind, peer), link.id());
         assert_eq!(older, None, "the older link is closed first");
         self.record(LinkEvent::Opened(kind, peer, link));
     }
 
-    fn received(
+    fn on_frame_received(
         &self,
         kind: LinkKind,
         peer: NodeId,
@@ -70,7 +70,7 @@ impl LinkService for RecordingLinkService {
         Ok(())
     }
 
-    fn closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
+    fn on_link_closed(&self, kind: LinkKind, peer: NodeId, link: LinkId) {
         let open = self.open.lock().unwrap().remove(&(kind, peer));
         assert_eq!(open, Some(link), "closed once, and only what stood");
         self.record(LinkEvent::Closed(kind, peer, link));
@@ -82,8 +82,8 @@ impl LinkService for RecordingLinkService {
 }
 
 impl RecordingLinkService {
-    fn record(&self, told: LinkEvent) {
-        let result = self.told.try_send(told);
+    fn record(&self, reported: LinkEvent) {
+        let result = self.told.try_send(reported);
         // At the end of a test the receiver may be dropped before the links end.
         assert!(
             !matches!(result, Err(TrySendError::Full(_))),
@@ -116,10 +116,10 @@ impl Drop for UnblockGuard {
 
 impl LinkedNode {
     pub(super) fn start(id: u64) -> LinkedNode {
-        LinkedNode::with(TestNodeConfig::new(id))
+        LinkedNode::start_with_config(TestNodeConfig::new(id))
     }
 
-    pub(super) fn with(setup: TestNodeConfig) -> LinkedNode {
+    pub(super) fn start_with_config(setup: TestNodeConfig) -> LinkedNode {
         let (told, received) = mpsc::channel(1 << 16);
         let notes = Arc::new(RecordingLinkService {
             told,
@@ -127,7 +127,7 @@ impl LinkedNode {
             late: AtomicBool::new(false),
             shut: (Mutex::new(None), Condvar::new()),
         });
-        let node = TestNode::with(TestNodeConfig {
+        let node = TestNode::start_with_config(TestNodeConfig {
             links: Some(notes.clone()),
             ..setup
         });
@@ -143,36 +143,40 @@ impl LinkedNode {
         self.node.links.as_ref().unwrap()
     }
 
-    pub(super) async fn next(&self, what: &str) -> LinkEvent {
+    pub(super) async fn next_event(&self, what: &str) -> LinkEvent {
         let next = std::future::poll_fn(|cx| self.told.lock().unwrap().poll_recv(cx));
         match timeout(TEST_TIMEOUT, next).await {
-            Ok(told) => told.expect("the service lives"),
+            Ok(reported) => reported.expect("the service lives"),
             Err(_) => panic!("node {} waited in vain for {what}", self.node.id),
         }
     }
 
     /// Returns the first event that `pick` accepts; earlier events are discarded.
-    pub(super) async fn wait_for<T>(&self, what: &str, mut pick: impl FnMut(LinkEvent) -> Option<T>) -> T {
+    pub(super) async fn wait_for_event<T>(
+        &self,
+        what: &str,
+        mut pick: impl FnMut(LinkEvent) -> Option<T>,
+    ) -> T {
         loop {
-            if let Some(found) = pick(self.next(what).await) {
+            if let Some(found) = pick(self.next_event(what).await) {
                 return found;
             }
         }
     }
 
     pub(super) async fn opened(&self, kind: LinkKind, peer: NodeId) -> Link {
-        self.wait_for("a link", |told| match told {
+        self.wait_for_event("a link", |reported| match reported {
             LinkEvent::Opened(of, to, link) if (of, to) == (kind, peer) => Some(link),
             _ => None,
         })
         .await
     }
 
-    pub(super) async fn both_opened(&self, peer: NodeId) -> BTreeMap<LinkKind, Link> {
+    pub(super) async fn wait_for_both_links(&self, peer: NodeId) -> BTreeMap<LinkKind, Link> {
         let mut links = BTreeMap::new();
         while links.len() < 2 {
             let (kind, link) = self
-                .wait_for("a link", |told| match told {
+                .wait_for_event("a link", |reported| match reported {
                     LinkEvent::Opened(kind, to, link) if to == peer => Some((kind, link)),
                     _ => None,
                 })
@@ -183,7 +187,7 @@ impl LinkedNode {
     }
 
     pub(super) async fn closed(&self, link: &Link) {
-        self.wait_for("the end of a link", |told| match told {
+        self.wait_for_event("the end of a link", |reported| match reported {
             LinkEvent::Closed(_, _, id) if id == link.id() => Some(()),
             _ => None,
         })
@@ -191,10 +195,10 @@ impl LinkedNode {
     }
 
     /// The next `count` frames of a link.
-    pub(super) async fn frames(&self, link: &Link, count: usize) -> Vec<Bytes> {
+    pub(super) async fn receive_frames(&self, link: &Link, count: usize) -> Vec<Bytes> {
         let mut all = Vec::new();
         while all.len() < count {
-            let frame = self.wait_for("a frame", |told| match told {
+            let frame = self.wait_for_event("a frame", |reported| match reported {
                 LinkEvent::Received(_, id, frame) if id == link.id() => Some(frame),
                 LinkEvent::Closed(_, _, id) if id == link.id() => panic!("it closed"),
                 _ => None,
@@ -225,8 +229,8 @@ pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> Linke
     let members = membership(&[first.node.member(), second.node.member()]);
     second.set_members(&members);
     first.set_members(&members);
-    let here = first.both_opened(second.node.id).await;
-    let there = second.both_opened(first.node.id).await;
+    let here = first.wait_for_both_links(second.node.id).await;
+    let there = second.wait_for_both_links(first.node.id).await;
     LinkedPair {
         first,
         second,
@@ -249,8 +253,8 @@ impl LinkedPair {
         assert!(here.id() > self.here[&kind].id());
         here.send("new".into()).unwrap();
         there.send("new".into()).unwrap();
-        assert_eq!(self.first.frames(&here, 1).await, ["new"]);
-        assert_eq!(self.second.frames(&there, 1).await, ["new"]);
+        assert_eq!(self.first.receive_frames(&here, 1).await, ["new"]);
+        assert_eq!(self.second.receive_frames(&there, 1).await, ["new"]);
         self.here.insert(kind, here);
         self.there.insert(kind, there);
     }
@@ -264,10 +268,10 @@ pub(super) fn numbered_frame(number: usize) -> Bytes {
 }
 
 impl LinkedNode {
-    pub(super) async fn all_closed(&self, links: &BTreeMap<LinkKind, Link>) {
+    pub(super) async fn wait_until_all_closed(&self, links: &BTreeMap<LinkKind, Link>) {
         let mut left: BTreeSet<LinkId> = links.values().map(Link::id).collect();
         while !left.is_empty() {
-            let closed = self.wait_for("the end of a link", |told| match told {
+            let closed = self.wait_for_event("the end of a link", |reported| match reported {
                 LinkEvent::Closed(_, _, id) => Some(id),
                 _ => None,
             });
@@ -275,8 +279,8 @@ impl LinkedNode {
         }
     }
 
-    pub(super) async fn closed_without_frames(&self, link: &Link) {
-        self.wait_for("the end of a link", |told| match told {
+    pub(super) async fn expect_close_without_frames(&self, link: &Link) {
+        self.wait_for_event("the end of a link", |reported| match reported {
             LinkEvent::Closed(_, _, id) if id == link.id() => Some(()),
             LinkEvent::Received(_, _, frame) => panic!("{frame:?} was handed on"),
             _ => None,
@@ -301,12 +305,16 @@ pub(super) type OpenedStream = (http::Response<h2::RecvStream>, h2::SendStream<B
 
 pub(super) async fn request_link(to: &LinkedNode, identity: &Identity, path: &str) -> OpenedStream {
     let credentials = Credentials::new(to.node.token.clone(), CallerKind::Member, identity.clone());
-    request_link_as(to, &credentials, path).await
+    request_link_with_credentials(to, &credentials, path).await
 }
 
 /// Opens a stream with these credentials, for tests that send arbitrary data. The connection lives until the node
 /// stops.
-pub(super) async fn request_link_as(to: &LinkedNode, credentials: &Credentials, path: &str) -> OpenedStream {
+pub(super) async fn request_link_with_credentials(
+    to: &LinkedNode,
+    credentials: &Credentials,
+    path: &str,
+) -> OpenedStream {
     let address = to.node.address.to_string();
     let dialled = dial(&address, credentials, ExpectedPeer::default(), TEST_TIMEOUT).await;
     let PeerConnection { send, connection, .. } = dialled.expect("the token is right");
@@ -363,7 +371,7 @@ impl TestProxy {
         self.to.send_replace(node.address.to_string());
     }
 
-    pub(super) fn set(&self, state: ProxyState) {
+    pub(super) fn set_state(&self, state: ProxyState) {
         self.state.send_replace(state);
     }
 }
@@ -374,8 +382,8 @@ pub(super) async fn proxy_connection(mut caller: TcpStream, to: String, state: w
         let _ = state.clone().wait_for(|state| wanted(*state)).await;
     };
     let carry = async {
-        if let Ok(mut door) = TcpStream::connect(to).await {
-            let _ = tokio::io::copy_bidirectional(&mut caller, &mut door).await;
+        if let Ok(mut server) = TcpStream::connect(to).await {
+            let _ = tokio::io::copy_bidirectional(&mut caller, &mut server).await;
         }
     };
     let held_up = tokio::select! {

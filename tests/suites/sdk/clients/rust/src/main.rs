@@ -10,14 +10,14 @@ use nacos_sdk::api::config::{
     ConfigChangeListener, ConfigResponse, ConfigService, ConfigServiceBuilder, constants,
 };
 use nacos_sdk::api::error::Error;
-use nacos_sdk::api::props::ClientProps;
+use nacos_sdk::api::client_props::ClientProps;
 use serde_json::{Value, json};
 
 type Clients = Arc<Mutex<HashMap<String, ConfigService>>>;
 
 #[tokio::main]
 async fn main() {
-    say(&json!({"event": "ready", "sdk": "nacos-sdk 0.8.3"}));
+    print_line(&json!({"event": "ready", "sdk": "nacos-sdk 0.8.3"}));
     let clients = Clients::default();
     let registries = naming::Registries::default();
     let (lines, mut commands) = tokio::sync::mpsc::channel::<Value>(16);
@@ -37,20 +37,20 @@ async fn main() {
         let (clients, registries) = (clients.clone(), registries.clone());
         tokio::spawn(async move {
             let answer = if registries.is_for(&command) {
-                registries.answer(&command).await
+                registries.handle_command(&command).await
             } else {
-                answer(&clients, &command).await
+                handle_command(&clients, &command).await
             };
             let answer = match answer {
                 Ok(value) => json!({"id": command["id"], "ok": value}),
                 Err(error) => json!({"id": command["id"], "error": error}),
             };
-            say(&answer);
+            print_line(&answer);
         });
     }
 }
 
-async fn answer(clients: &Clients, command: &Value) -> Result<Value, String> {
+async fn handle_command(clients: &Clients, command: &Value) -> Result<Value, String> {
     let text = |name: &str| command[name].as_str().unwrap_or_default().to_owned();
     if command["op"] == "connect" {
         let client = connect(command).await?;
@@ -61,7 +61,7 @@ async fn answer(clients: &Clients, command: &Value) -> Result<Value, String> {
     let client = client.ok_or("no such client")?;
     let (data_id, group, content) = (text("dataId"), text("group"), text("content"));
     let kind = command["type"].as_str().map(str::to_owned);
-    let told = match command["op"].as_str().unwrap_or_default() {
+    let reported = match command["op"].as_str().unwrap_or_default() {
         "get" => match client.get_config(data_id, group).await {
             Ok(found) => return Ok(Value::String(found.content().clone())),
             Err(Error::ConfigNotFound(_)) => return Ok(Value::Null),
@@ -95,11 +95,11 @@ async fn answer(clients: &Clients, command: &Value) -> Result<Value, String> {
         }
         other => return Err(format!("unsupported: {other}")),
     };
-    told.map(Value::Bool).map_err(|error| error.to_string())
+    reported.map(Value::Bool).map_err(|error| error.to_string())
 }
 
 async fn connect(command: &Value) -> Result<ConfigService, String> {
-    let builder = ConfigServiceBuilder::new(props(command));
+    let builder = ConfigServiceBuilder::new(client_props(command));
     let builder = match command["username"].is_string() {
         true => builder.enable_auth_plugin_http(),
         false => builder,
@@ -107,7 +107,7 @@ async fn connect(command: &Value) -> Result<ConfigService, String> {
     builder.build().await.map_err(|error| error.to_string())
 }
 
-fn props(command: &Value) -> ClientProps {
+fn client_props(command: &Value) -> ClientProps {
     let servers: Vec<&str> = command["servers"]
         .as_array()
         .into_iter()
@@ -126,11 +126,11 @@ struct Listener(String);
 
 impl ConfigChangeListener for Listener {
     fn notify(&self, found: ConfigResponse) {
-        say(&json!({"event": "change", "listener": self.0, "content": found.content(), "md5": found.md5()}));
+        print_line(&json!({"event": "change", "listener": self.0, "content": found.content(), "md5": found.md5()}));
     }
 }
 
-fn say(line: &Value) {
+fn print_line(line: &Value) {
     let mut out = std::io::stdout().lock();
     // This fails if the driver has already exited, which is harmless.
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());

@@ -10,17 +10,17 @@ use serde_json::{Value, json};
 
 /// Naming clients and their subscriptions, by name.
 #[derive(Clone, Default)]
-pub(crate) struct Registries {
+pub(crate) struct NamingClients {
     clients: Arc<Mutex<HashMap<String, NamingService>>>,
     listeners: Arc<Mutex<HashMap<String, Arc<NamingListener>>>>,
 }
 
-impl Registries {
-    pub(crate) fn is_for(&self, command: &Value) -> bool {
+impl NamingClients {
+    pub(crate) fn handles_command(&self, command: &Value) -> bool {
         command["domain"] == "naming" || self.client(command).is_some()
     }
 
-    pub(crate) async fn answer(&self, command: &Value) -> Result<Value, String> {
+    pub(crate) async fn handle_command(&self, command: &Value) -> Result<Value, String> {
         self.run(command).await.map_err(|error| error.to_string())
     }
 
@@ -41,7 +41,7 @@ impl Registries {
             return Ok(Value::Bool(true));
         };
         let (service, group, listener) = (text("service"), Some(text("group")), text("listener"));
-        let clusters: Vec<String> = all(&command["clusters"], |name| {
+        let clusters: Vec<String> = map_json_array(&command["clusters"], |name| {
             name.as_str().unwrap_or_default().to_owned()
         });
         match command["op"].as_str().unwrap_or_default() {
@@ -56,19 +56,19 @@ impl Registries {
                     .await?
             }
             "batch" => {
-                let instances = all(&command["instances"], instance);
+                let instances = map_json_array(&command["instances"], instance);
                 client.batch_register_instance(service, group, instances).await?;
             }
             "instances" => {
                 let found = client.get_all_instances(service, group, clusters, false).await?;
-                return Ok(listed(&found));
+                return Ok(instances_to_json(&found));
             }
             "select" => {
                 let healthy = command["healthy"].as_bool().unwrap_or(true);
                 let found = client
                     .select_instances(service, group, clusters, false, healthy)
                     .await?;
-                return Ok(listed(&found));
+                return Ok(instances_to_json(&found));
             }
             "pick" => {
                 let mut picked: HashMap<String, u64> = HashMap::new();
@@ -81,17 +81,17 @@ impl Registries {
                 return Ok(json!(picked));
             }
             "subscribe" => {
-                let told = Arc::new(NamingListener(listener.clone()));
+                let reported = Arc::new(NamingListener(listener.clone()));
                 self.listeners
                     .lock()
                     .expect("no panic")
-                    .insert(listener, told.clone());
-                client.subscribe(service, group, clusters, told).await?;
+                    .insert(listener, reported.clone());
+                client.subscribe(service, group, clusters, reported).await?;
             }
             "unsubscribe" => {
-                let told = self.listeners.lock().expect("no panic").remove(&listener);
+                let reported = self.listeners.lock().expect("no panic").remove(&listener);
                 client
-                    .unsubscribe(service, group, clusters, told.expect("subscribed before"))
+                    .unsubscribe(service, group, clusters, reported.expect("subscribed before"))
                     .await?;
             }
             "services" => {
@@ -120,7 +120,7 @@ struct NamingListener(String);
 
 impl NamingEventListener for NamingListener {
     fn event(&self, event: Arc<NamingChangeEvent>) {
-        let hosts = listed(event.instances.as_deref().unwrap_or_default());
+        let hosts = instances_to_json(event.instances.as_deref().unwrap_or_default());
         crate::say(&json!({"event": "instances", "listener": self.0, "hosts": hosts}));
     }
 }
@@ -146,7 +146,7 @@ fn instance(given: &Value) -> ServiceInstance {
     }
 }
 
-fn listed(hosts: &[ServiceInstance]) -> Value {
+fn instances_to_json(hosts: &[ServiceInstance]) -> Value {
     hosts
         .iter()
         .map(|host| {

@@ -4,11 +4,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::RwLock;
 
-use super::Follow;
+use super::RegistrySync;
 use super::progress::Progress;
-use super::report::Report;
+use super::report::SyncReport;
 use super::sync_state::SyncState;
-use crate::service::ai::resources::Resources;
+use crate::service::ai::resources::AiResources;
 use crate::service::config::Configs;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
@@ -17,9 +17,9 @@ use engine::clock;
 
 /// The services that the sync reads and writes.
 #[derive(Debug)]
-pub struct FollowerParts {
+pub struct SyncDependencies {
     /// The task and its sync state.
-    pub follow: Arc<Follow>,
+    pub follow: Arc<RegistrySync>,
     /// Configs of this cluster.
     pub configs: Arc<Configs>,
     /// Namespaces of this cluster.
@@ -27,12 +27,12 @@ pub struct FollowerParts {
     /// Services and instances of this cluster.
     pub registry: Arc<ServiceRegistry>,
     /// Prompts and skills of this cluster.
-    pub resources: Arc<Resources>,
+    pub resources: Arc<AiResources>,
 }
 
 /// The sync worker, which runs on the leader.
-pub(super) struct Follower {
-    pub(super) parts: Arc<FollowerParts>,
+pub(super) struct SyncWorker {
+    pub(super) parts: Arc<SyncDependencies>,
     pub(super) task: SyncTask,
     /// The removals that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
@@ -44,7 +44,7 @@ pub(super) struct Follower {
     /// Held from reading the report until it is stored, so that an older report does not replace a newer one.
     pub(super) reporting: tokio::sync::Mutex<()>,
     memory: Mutex<SyncState>,
-    report: Mutex<Report>,
+    report: Mutex<SyncReport>,
     progress: Mutex<Progress>,
 }
 
@@ -55,20 +55,20 @@ pub(super) struct ConfirmedRemovals {
     pub(super) instances: u64,
 }
 
-impl Follower {
+impl SyncWorker {
     /// Loads the sync state of the task. `None` if it cannot be read at the moment.
     pub(super) async fn open(
-        parts: &Arc<FollowerParts>,
+        parts: &Arc<SyncDependencies>,
         task: SyncTask,
-        before: Report,
+        before: SyncReport,
         is_confirmed: bool,
-    ) -> Option<Arc<Follower>> {
+    ) -> Option<Arc<SyncWorker>> {
         let (state, wanted) = (Arc::clone(&parts.follow.state), task.clone());
         let memory = parts.follow.memory_failures.check_blocking(move || {
             let mut memory = SyncState::default();
             let read = state.for_each_sync_record(|about, note| {
                 if wanted.uses_record(&about, note) {
-                    memory.restore(about, note);
+                    memory.restore_record(about, note);
                 }
             });
             read.map(|()| memory)
@@ -81,7 +81,7 @@ impl Follower {
             },
             false => ConfirmedRemovals::default(),
         };
-        let mut report = Report {
+        let mut report = SyncReport {
             node: parts.follow.node.id(),
             since_ms: clock::wall_ms(),
             ..before
@@ -95,7 +95,7 @@ impl Follower {
         } else {
             (report.differences, report.difference_count) = (Vec::new(), 0);
         }
-        Some(Arc::new(Follower {
+        Some(Arc::new(SyncWorker {
             parts: Arc::clone(parts),
             task,
             confirmed,
@@ -109,11 +109,11 @@ impl Follower {
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    pub(super) fn memory(&self) -> MutexGuard<'_, SyncState> {
+    pub(super) fn lock_sync_state(&self) -> MutexGuard<'_, SyncState> {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn report(&self) -> MutexGuard<'_, Report> {
+    pub(super) fn report(&self) -> MutexGuard<'_, SyncReport> {
         self.report.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -127,7 +127,7 @@ impl Follower {
     }
 
     /// ID of this cluster, which is written to the metadata of the instances that it syncs to the remote registry.
-    pub(super) fn cluster(&self) -> &str {
+    pub(super) fn cluster_id(&self) -> &str {
         self.parts.follow.node.cluster_id()
     }
 }

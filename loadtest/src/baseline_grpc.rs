@@ -2,7 +2,7 @@
 //! precomputed responses.
 //!
 //! Like [`floor`](crate::floor), it is a fixed baseline. It handles server checks, health checks, config queries and
-//! publishes, service registrations and queries, and connection setup. Pushes are implemented in `floor_push`.
+//! publishes, service registrations and queries, and connection setup. Pushes are implemented in `baseline_push`.
 
 use std::sync::{Arc, PoisonError};
 
@@ -25,13 +25,13 @@ use proto::nacos::remote::{
 use proto::nacos::{self, Message as _, Payload, Response as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::floor::{Floor, INSTANCES};
-use crate::floor_push::{self, PushStream, Services};
+use crate::baseline_push::{self, PushStream, Services};
+use crate::baseline_server::{BaselineServer, INSTANCES};
 use crate::naming::{GROUP, PORT, REGISTER, ip};
 
 /// The pre-encoded responses.
 pub(crate) struct EncodedResponses {
-    floor: Arc<Floor>,
+    floor: Arc<BaselineServer>,
     /// `None` if pushes are disabled.
     services: Option<Services>,
     check: Bytes,
@@ -46,7 +46,7 @@ pub(crate) struct EncodedResponses {
 
 impl EncodedResponses {
     /// Encodes the responses. Each config has `content_bytes` bytes of content.
-    pub(crate) fn new(floor: Arc<Floor>, content_bytes: usize, pushes: bool) -> Self {
+    pub(crate) fn new(floor: Arc<BaselineServer>, content_bytes: usize, pushes: bool) -> Self {
         let check = ServerCheckResponse {
             connection_id: "1_127.0.0.1_1".into(),
             ..ServerCheckResponse::ok()
@@ -106,11 +106,11 @@ pub(crate) async fn serve(listener: TcpListener, answers: Arc<EncodedResponses>)
         stream.set_nodelay(true)?;
         let answers = Arc::clone(&answers);
         // An error here means that the client has disconnected, which is normal.
-        tokio::spawn(async move { drop(connection(stream, answers).await) });
+        tokio::spawn(async move { drop(serve_connection(stream, answers).await) });
     }
 }
 
-async fn connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> Result<(), h2::Error> {
+async fn serve_connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> Result<(), h2::Error> {
     let mut connection = h2::server::Builder::new()
         .initial_window_size(1 << 20)
         .initial_connection_window_size(1 << 20)
@@ -120,12 +120,12 @@ async fn connection(stream: TcpStream, answers: Arc<EncodedResponses>) -> Result
     while let Some(accepted) = connection.accept().await {
         let (request, respond) = accepted?;
         let (answers, outlet) = (Arc::clone(&answers), Arc::clone(&outlet));
-        tokio::spawn(async move { drop(call(request, respond, &answers, &outlet).await) });
+        tokio::spawn(async move { drop(handle_call(request, respond, &answers, &outlet).await) });
     }
     Ok(())
 }
 
-async fn call(
+async fn handle_call(
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
     answers: &EncodedResponses,
@@ -149,7 +149,7 @@ async fn call(
         decoder.push(chunk);
         while let Ok(Some(frame)) = decoder.next_frame() {
             if is_unary {
-                answer = Some(response_for(frame.message, answers, outlet).await);
+                answer = Some(build_response(frame.message, answers, outlet).await);
             }
         }
     }
@@ -169,7 +169,7 @@ async fn call(
     out.send_trailers(trailers)
 }
 
-async fn response_for(message: Bytes, answers: &EncodedResponses, outlet: &Arc<PushStream>) -> Bytes {
+async fn build_response(message: Bytes, answers: &EncodedResponses, outlet: &Arc<PushStream>) -> Bytes {
     let Ok(payload) = Payload::decode(message) else {
         return answers.unknown.clone();
     };
@@ -177,7 +177,7 @@ async fn response_for(message: Bytes, answers: &EncodedResponses, outlet: &Arc<P
         let answer = match payload.type_name() {
             InstanceRequest::TYPE => services.register(&payload).map(|()| answers.registered.clone()),
             SubscribeServiceRequest::TYPE => services.subscribe(&payload, outlet),
-            ConfigBatchListenRequest::TYPE => Some(floor_push::listen_response()),
+            ConfigBatchListenRequest::TYPE => Some(baseline_push::listen_response()),
             _ => None,
         };
         if let Some(answer) = answer {
@@ -209,13 +209,17 @@ mod tests {
     use crate::content::ContentGenerator;
     use crate::grpc::{Sdk, grpc_address};
     use crate::grpc_work::{Expected, GrpcConnection};
-    use crate::run::{Check, Workload};
+    use crate::run::{VerificationLevel, Workload};
 
     #[tokio::test]
     async fn all_workloads_succeed_and_wrong_content_is_detected() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let address = listener.local_addr().expect("bound");
-        let answers = Arc::new(EncodedResponses::new(Arc::new(Floor::for_test()), 100, false));
+        let answers = Arc::new(EncodedResponses::new(
+            Arc::new(BaselineServer::for_test()),
+            100,
+            false,
+        ));
         tokio::spawn(serve(listener, answers));
         let contents = ContentGenerator::new(1, 100);
         let expected = |check, size| Expected {
@@ -233,21 +237,31 @@ mod tests {
             Workload::GrpcBeat,
         ] {
             let outcome = line
-                .send_once(work, "a", b"content", expected(Check::Length, 100))
+                .send_once(work, "a", b"content", expected(VerificationLevel::Length, 100))
                 .await;
             assert!(outcome.is_ok(), "{work:?}");
         }
         let short = line
-            .send_once(Workload::GrpcRead, "a", b"", expected(Check::Length, 99))
+            .send_once(
+                Workload::GrpcRead,
+                "a",
+                b"",
+                expected(VerificationLevel::Length, 99),
+            )
             .await;
         assert!(short.is_err());
         let other = line
-            .send_once(Workload::GrpcRead, "a", b"", expected(Check::Content, 100))
+            .send_once(
+                Workload::GrpcRead,
+                "a",
+                b"",
+                expected(VerificationLevel::Content, 100),
+            )
             .await;
         assert!(other.is_err());
         let sdk = Sdk::open(address, Arc::new(|_| {})).await.expect("registers");
         assert_eq!(sdk.connection_id(), "1_127.0.0.1_1");
-        assert!(sdk.usable());
+        assert!(sdk.is_usable());
         assert_eq!(
             grpc_address("127.0.0.1:8848".parse().expect("an address")).port(),
             9848

@@ -6,7 +6,7 @@ use raft::{Entry, EntryKind, HardState, Index, LogBase, Message, NodeId, Persist
 
 use super::WriterState;
 use crate::error::StorageError;
-use crate::log::base_of;
+use crate::log::entry_position;
 use crate::membership::Memberships;
 
 /// Several writes combined into one change of the log.
@@ -114,11 +114,11 @@ impl CoalescedWrites {
         }
         let stays = from.prev();
         self.last = match self.entries.back() {
-            Some(entry) => base_of(entry),
+            Some(entry) => entry_position(entry),
             None if stays == self.base.id.index => self.base,
             // The new entries are all removed, so the last remaining entry is in the durable log.
             None => match state.wal.entry(stays)? {
-                Some(entry) => base_of(&entry),
+                Some(entry) => entry_position(&entry),
                 None => panic!("entry {stays} is not in the log, which is being truncated after it"),
             },
         };
@@ -157,7 +157,7 @@ impl CoalescedWrites {
             };
             self.memberships(state).push((entry.id.index, configuration));
         }
-        self.last = base_of(&entry);
+        self.last = entry_position(&entry);
         self.entries.push_back(entry);
         self.changes_log = true;
     }
@@ -170,13 +170,13 @@ impl CoalescedWrites {
             base.id.index <= self.last.id.index,
             "cannot compact beyond the end of the log"
         );
-        if state.tables.durable().id.index < base.id.index {
+        if state.tables.durable_position().id.index < base.id.index {
             // If the log were compacted before the rows are durable, a power cut could lose rows that can no longer be
             // restored from the log. The applier syncs them before it allows a compaction, so this is normally not
             // needed.
             state.tables.sync()?;
         }
-        let applied = state.tables.durable().id.index;
+        let applied = state.tables.durable_position().id.index;
         assert!(
             applied >= base.id.index,
             "log compaction at {} is beyond the applied index {applied}",
@@ -206,7 +206,7 @@ impl CoalescedWrites {
     }
 
     /// Indices of the durable log that are to be deleted and are not overwritten.
-    pub(super) fn removed(&self, state: &WriterState) -> Vec<u64> {
+    pub(super) fn removed_indices(&self, state: &WriterState) -> Vec<u64> {
         let Some(from) = self.removed_from else {
             return Vec::new();
         };

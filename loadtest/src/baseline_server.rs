@@ -7,7 +7,7 @@
 //! It handles config publishes and reads, and instance registrations, heartbeats and list queries. Every config has the
 //! same content. A publish returns `true` once its body is on disk. Registrations and heartbeats are accepted without
 //! being parsed, and every service has the same ten instances. gRPC is served on the HTTP port plus 1,000
-//! (`floor_grpc`).
+//! (`baseline_grpc`).
 
 use std::convert::Infallible;
 use std::fs::{File, OpenOptions};
@@ -28,10 +28,10 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-use crate::floor_grpc::{self, EncodedResponses};
-use crate::naming::{INSTANCE, list_json};
+use crate::baseline_grpc::{self, EncodedResponses};
+use crate::naming::{INSTANCE_PATH, list_json};
 use crate::ports::GRPC_OFFSET;
-use crate::run::CONFIGS;
+use crate::run::CONFIGS_PATH;
 
 /// Maximum number of bytes in one append. Additional writes wait for the next one.
 const BATCH_BYTES_MAX: usize = 1 << 20;
@@ -46,23 +46,23 @@ pub(crate) const INSTANCES: u32 = 10;
 const HEARTBEAT_RESPONSE: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
 
 /// A write that is not on disk yet.
-struct Write {
+struct PendingWrite {
     body: Bytes,
     done: oneshot::Sender<bool>,
 }
 
 /// Data shared by all connections.
-pub(crate) struct Floor {
+pub(crate) struct BaselineServer {
     content: Bytes,
     /// List of instances in every service.
     list: Bytes,
-    log: mpsc::SyncSender<Write>,
+    log: mpsc::SyncSender<PendingWrite>,
     syncs: Arc<AtomicU64>,
 }
 
 /// Options of the minimal server.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct FloorPlan {
+pub struct BaselineServerOptions {
     /// Size of the content of every config.
     pub content_bytes: usize,
     /// Whether writes are followed by an fdatasync. `false` shows the lower bound for servers without durable writes.
@@ -72,7 +72,7 @@ pub struct FloorPlan {
 }
 
 /// Serves on 127.0.0.1 until the process exits.
-pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Result<()> {
+pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
     let path = directory.join("floor.log");
     let file = OpenOptions::new()
@@ -86,7 +86,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
     std::thread::Builder::new()
         .name("floor-log".into())
         .spawn(move || write_log(file, &queue, plan.syncs, &counter))?;
-    let floor = Arc::new(Floor {
+    let floor = Arc::new(BaselineServer {
         content: Bytes::from(vec![b'x'; plan.content_bytes]),
         list: Bytes::from(list_json("floor", 0..INSTANCES)),
         log,
@@ -99,7 +99,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
         plan.pushes,
     ));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
-    tokio::spawn(floor_grpc::serve(grpc, answers));
+    tokio::spawn(baseline_grpc::serve(grpc, answers));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
     loop {
         let (stream, _) = listener.accept().await?;
@@ -118,7 +118,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
 
 /// The log thread. Waits for a write, drains all other queued writes, appends them, syncs, and acknowledges all of
 /// them.
-fn write_log(mut file: File, queue: &mpsc::Receiver<Write>, sync: bool, syncs: &AtomicU64) {
+fn write_log(mut file: File, queue: &mpsc::Receiver<PendingWrite>, sync: bool, syncs: &AtomicU64) {
     let mut batch = Vec::with_capacity(BATCH_BYTES_MAX);
     let mut waiting = Vec::new();
     while let Ok(first) = queue.recv() {
@@ -144,50 +144,50 @@ fn write_log(mut file: File, queue: &mpsc::Receiver<Write>, sync: bool, syncs: &
 }
 
 async fn handle_request(
-    floor: Arc<Floor>,
+    floor: Arc<BaselineServer>,
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
-    let path_is_configs = request.uri().path() == CONFIGS;
-    if let Some(below) = request.uri().path().strip_prefix(INSTANCE) {
+    let path_is_configs = request.uri().path() == CONFIGS_PATH;
+    if let Some(below) = request.uri().path().strip_prefix(INSTANCE_PATH) {
         return Ok(match (request.method().clone(), below) {
-            (Method::GET, "/list") => text(StatusCode::OK, floor.list.clone()),
-            (Method::PUT, "/beat") => text(StatusCode::OK, Bytes::from_static(HEARTBEAT_RESPONSE)),
+            (Method::GET, "/list") => text_response(StatusCode::OK, floor.list.clone()),
+            (Method::PUT, "/beat") => text_response(StatusCode::OK, Bytes::from_static(HEARTBEAT_RESPONSE)),
             (Method::POST, "") => match request.into_body().collect().await {
-                Ok(_) => text(StatusCode::OK, Bytes::from_static(b"ok")),
-                Err(_) => text(StatusCode::BAD_REQUEST, Bytes::new()),
+                Ok(_) => text_response(StatusCode::OK, Bytes::from_static(b"ok")),
+                Err(_) => text_response(StatusCode::BAD_REQUEST, Bytes::new()),
             },
-            _ => text(StatusCode::NOT_FOUND, Bytes::new()),
+            _ => text_response(StatusCode::NOT_FOUND, Bytes::new()),
         });
     }
     Ok(match (request.method(), path_is_configs) {
-        (&Method::GET, true) => text(StatusCode::OK, floor.content.clone()),
+        (&Method::GET, true) => text_response(StatusCode::OK, floor.content.clone()),
         (&Method::POST, true) => {
             let done = match request.into_body().collect().await {
                 Ok(body) => floor.append(body.to_bytes()).await,
                 Err(_) => false,
             };
             if done {
-                text(StatusCode::OK, Bytes::from_static(b"true"))
+                text_response(StatusCode::OK, Bytes::from_static(b"true"))
             } else {
-                text(StatusCode::INTERNAL_SERVER_ERROR, Bytes::new())
+                text_response(StatusCode::INTERNAL_SERVER_ERROR, Bytes::new())
             }
         }
         (&Method::GET, false) if request.uri().path() == "/metrics" => {
             let count = floor.syncs.load(Ordering::Relaxed);
-            text(
+            text_response(
                 StatusCode::OK,
                 Bytes::from(format!("# TYPE floor_syncs counter\nfloor_syncs_total {count}\n")),
             )
         }
-        _ => text(StatusCode::NOT_FOUND, Bytes::new()),
+        _ => text_response(StatusCode::NOT_FOUND, Bytes::new()),
     })
 }
 
-impl Floor {
+impl BaselineServer {
     /// Creates a server whose log is in memory.
     #[cfg(test)]
     pub(crate) fn for_test() -> Self {
-        let (log, queue) = mpsc::sync_channel::<Write>(QUEUE_MAX);
+        let (log, queue) = mpsc::sync_channel::<PendingWrite>(QUEUE_MAX);
         std::thread::spawn(move || {
             for write in queue {
                 let _ = write.done.send(true);
@@ -205,11 +205,11 @@ impl Floor {
     pub(crate) async fn append(&self, body: Bytes) -> bool {
         let (done, wait) = oneshot::channel();
         // The queue cannot be full: `QUEUE_MAX` is far above the number of connections that a process can have.
-        self.log.try_send(Write { body, done }).is_ok() && wait.await.unwrap_or(false)
+        self.log.try_send(PendingWrite { body, done }).is_ok() && wait.await.unwrap_or(false)
     }
 }
 
-fn text(status: StatusCode, body: Bytes) -> Response<Full<Bytes>> {
+fn text_response(status: StatusCode, body: Bytes) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(body));
     *response.status_mut() = status;
     response

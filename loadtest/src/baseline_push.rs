@@ -15,7 +15,7 @@ use proto::nacos::naming::{
 };
 use proto::nacos::{self, Payload, Response as _};
 
-use crate::locked;
+use crate::lock_ignoring_poison;
 use crate::naming::GROUP;
 
 /// The stream on which a client gets pushes, once it has opened it.
@@ -39,13 +39,13 @@ impl Services {
     /// Stores an instance, and pushes its service. Returns `None` if the request cannot be decoded.
     pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
         let request: InstanceRequest<'_> = payload.read().ok()?;
-        let mut services = locked(&self.0);
+        let mut services = lock_ignoring_poison(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
         let address = request.instance.ip.to_string();
         service.registrations.insert(address, payload.clone());
         let push = service.encode(&request.service_name);
         for subscriber in &service.subscribers {
-            let mut stream = locked(subscriber);
+            let mut stream = lock_ignoring_poison(subscriber);
             stream.take_if(|stream| stream.send_data(push.clone(), false).is_err());
         }
         Some(())
@@ -54,7 +54,7 @@ impl Services {
     /// Adds a subscriber, and returns the response. Returns `None` if the request cannot be decoded.
     pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<PushStream>) -> Option<Bytes> {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
-        let mut services = locked(&self.0);
+        let mut services = lock_ignoring_poison(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
         if service.answer.is_empty() {
             service.encode(&request.service_name);
@@ -104,13 +104,13 @@ impl Service {
 mod tests {
     use std::time::Duration;
 
-    use crate::company::{CompanyPlan, run};
+    use crate::company::{WorkdayPlan, run};
 
     #[tokio::test]
-    async fn small_company_workload_gets_correct_lists() {
-        let port = crate::ports::pairs(1).expect("a free port")[0];
-        let folder = crate::process::Scratch::new(None, "floor").expect("a folder");
-        let plan = CompanyPlan {
+    async fn small_workday_simulation_gets_correct_lists() {
+        let port = crate::ports::free_port_pairs(1).expect("a free port")[0];
+        let dir = crate::process::ScratchDir::new(None, "floor").expect("a folder");
+        let plan = WorkdayPlan {
             name: "floor".to_owned(),
             addresses: vec![format!("127.0.0.1:{port}")],
             pids: Vec::new(),
@@ -119,12 +119,12 @@ mod tests {
             changes_per_second: 50.0,
             after_loss: Duration::ZERO,
         };
-        let pushing = crate::floor::FloorPlan {
+        let pushing = crate::baseline_server::BaselineServerOptions {
             pushes: true,
             ..Default::default()
         };
         let figures = tokio::select! {
-            ended = crate::floor::serve(port, folder.path(), pushing) => panic!("{ended:?}"),
+            ended = crate::baseline_server::serve(port, dir.path(), pushing) => panic!("{ended:?}"),
             figures = Box::pin(run(&plan, None::<fn(usize) -> anyhow::Result<()>>)) => figures.expect("runs"),
         };
         assert!(figures.is_ok() && figures.phases[2].lists > 0, "{figures}");

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Phase, Proposal, ProposalError};
+use super::{Proposal, ProposalError, ProposalStatus};
 
 /// Maximum number of proposals that are not published, rejected or withdrawn.
-pub const OPEN_MAX: usize = 1_000;
+pub const OPEN_PROPOSALS_MAX: usize = 1_000;
 /// Maximum number of open proposals of one author.
-pub const OPEN_OF_AUTHOR_MAX: usize = 50;
+pub const OPEN_PROPOSALS_PER_AUTHOR_MAX: usize = 50;
 /// Number of finished proposals that are retained.
 pub const FINISHED_PROPOSALS_MAX: usize = 1_000;
 /// Maximum total size of the content that finished proposals retain, in bytes.
@@ -36,12 +36,12 @@ pub struct ProposalIndex(BTreeMap<u64, ProposalSummary>);
 
 impl ProposalIndex {
     /// Records the current state of a proposal.
-    pub fn note(&mut self, proposal: &Proposal) {
+    pub fn record_proposal(&mut self, proposal: &Proposal) {
         let account = proposal.accounts.get(&proposal.author).copied();
         let known = ProposalSummary {
             author: (proposal.author.as_str().into(), account.unwrap_or_default()),
-            is_open: proposal.phase == Phase::Open,
-            due_ms: proposal.due_ms(),
+            is_open: proposal.phase == ProposalStatus::Open,
+            due_ms: proposal.scheduled_time_ms(),
             kept_bytes: proposal.kept_bytes,
         };
         self.0.insert(proposal.id, known);
@@ -53,7 +53,7 @@ impl ProposalIndex {
     }
 
     /// Scheduled times and IDs of the scheduled proposals, in publishing order.
-    pub fn scheduled(&self) -> Vec<(i64, u64)> {
+    pub fn scheduled_proposals(&self) -> Vec<(i64, u64)> {
         let timed = self.0.iter().filter_map(|(id, known)| Some((known.due_ms?, *id)));
         let mut timed: Vec<_> = timed.collect();
         timed.sort_unstable();
@@ -65,18 +65,20 @@ impl ProposalIndex {
     /// # Errors
     /// A limit is reached.
     pub fn check_open_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
-        let open = self.counts(|known| known.is_open);
+        let open = self.counts_by_author(|known| known.is_open);
         let Some(account) = account else {
-            let has_room = open.values().sum::<usize>() < OPEN_MAX;
+            let has_room = open.values().sum::<usize>() < OPEN_PROPOSALS_MAX;
             return has_room.then_some(()).ok_or(ProposalError::TooMany);
         };
         let own = open.get(&(Arc::from(name), account));
-        if own.is_some_and(|own| *own >= OPEN_OF_AUTHOR_MAX) {
+        if own.is_some_and(|own| *own >= OPEN_PROPOSALS_PER_AUTHOR_MAX) {
             return Err(ProposalError::TooManyOwn);
         }
         // Proposals that an author opened before the per-author limit existed do not block other authors.
-        let counted = open.values().map(|count| OPEN_OF_AUTHOR_MAX.min(*count));
-        let has_room = counted.sum::<usize>() < OPEN_MAX;
+        let counted = open
+            .values()
+            .map(|count| OPEN_PROPOSALS_PER_AUTHOR_MAX.min(*count));
+        let has_room = counted.sum::<usize>() < OPEN_PROPOSALS_MAX;
         has_room.then_some(()).ok_or(ProposalError::TooManyOpen)
     }
 
@@ -92,7 +94,7 @@ impl ProposalIndex {
         if others().count() < FINISHED_PROPOSALS_MAX {
             return None;
         }
-        let counts = self.counts(|known| !known.is_open);
+        let counts = self.counts_by_author(|known| !known.is_open);
         let count = |known: &ProposalSummary| counts.get(&known.author).filter(|_| by_author).copied();
         let most = others().map(|(_, known)| count(known)).max()?;
         others()
@@ -116,7 +118,7 @@ impl ProposalIndex {
             .or_else(|| oldest_beyond(RETAINED_BYTES_MAX, None))
     }
 
-    fn counts(&self, is_counted: impl Fn(&ProposalSummary) -> bool) -> BTreeMap<Author, usize> {
+    fn counts_by_author(&self, is_counted: impl Fn(&ProposalSummary) -> bool) -> BTreeMap<Author, usize> {
         let mut counts = BTreeMap::new();
         for known in self.0.values().filter(|known| is_counted(known)) {
             *counts.entry(known.author.clone()).or_default() += 1;
@@ -129,8 +131,14 @@ impl ProposalIndex {
 mod tests {
     use super::*;
 
-    fn note(ledger: &mut ProposalIndex, id: u64, author: &str, phase: Phase, kept_bytes: u64) {
-        ledger.note(&Proposal {
+    fn record_proposal(
+        ledger: &mut ProposalIndex,
+        id: u64,
+        author: &str,
+        phase: ProposalStatus,
+        kept_bytes: u64,
+    ) {
+        ledger.record_proposal(&Proposal {
             id,
             author: author.to_owned(),
             phase,
@@ -142,10 +150,10 @@ mod tests {
     #[test]
     fn one_author_cannot_exhaust_shared_limits() {
         let (mut open, mut ended) = (ProposalIndex::default(), ProposalIndex::default());
-        note(&mut ended, 0, "ann", Phase::Rejected, 0);
+        record_proposal(&mut ended, 0, "ann", ProposalStatus::Rejected, 0);
         for id in 1..=1_000 {
-            note(&mut open, id, "job", Phase::Open, 0);
-            note(&mut ended, id, "job", Phase::Withdrawn, 0);
+            record_proposal(&mut open, id, "job", ProposalStatus::Open, 0);
+            record_proposal(&mut ended, id, "job", ProposalStatus::Withdrawn, 0);
         }
         assert_eq!(open.check_open_limit("ann", None), Err(ProposalError::TooMany));
         assert_eq!(open.check_open_limit("ann", Some(7)), Ok(()));
@@ -154,7 +162,13 @@ mod tests {
             Err(ProposalError::TooManyOwn)
         );
         for id in 1..=1_000 {
-            note(&mut open, id, &format!("job {}", id % 20), Phase::Open, 0);
+            record_proposal(
+                &mut open,
+                id,
+                &format!("job {}", id % 20),
+                ProposalStatus::Open,
+                0,
+            );
         }
         assert_eq!(
             open.check_open_limit("ann", Some(7)),
@@ -168,12 +182,18 @@ mod tests {
     fn retained_content_is_limited_per_author_and_in_total() {
         let mut ledger = ProposalIndex::default();
         for id in 1..=8 {
-            note(&mut ledger, id, &id.to_string(), Phase::Rejected, 32 << 20);
+            record_proposal(
+                &mut ledger,
+                id,
+                &id.to_string(),
+                ProposalStatus::Rejected,
+                32 << 20,
+            );
         }
         assert_eq!(ledger.next_content_to_drop(8), None);
-        note(&mut ledger, 0, "8", Phase::Rejected, 1);
+        record_proposal(&mut ledger, 0, "8", ProposalStatus::Rejected, 1);
         assert_eq!(ledger.next_content_to_drop(0), Some(8));
-        note(&mut ledger, 0, "ann", Phase::Rejected, 1);
+        record_proposal(&mut ledger, 0, "ann", ProposalStatus::Rejected, 1);
         assert_eq!(ledger.next_content_to_drop(0), Some(1));
     }
 }

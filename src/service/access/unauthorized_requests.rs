@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Access, Credentials, Denied, Identity};
+use super::{Access, AccessDenied, Credentials, Identity};
 use domain::access::TokenError;
 use engine::clock;
 use engine::cluster::FailureLogLimiter;
@@ -46,7 +46,7 @@ pub struct UnauthorizedRequest<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct ObservedRequests {
+pub struct UnauthorizedRequestSummary {
     /// Address of the client.
     pub address: String,
     /// SDK and version.
@@ -77,7 +77,7 @@ pub struct ObservedRequests {
 /// Requests recorded on this node.
 #[derive(Debug)]
 pub struct UnauthorizedRequestLog {
-    rows: Mutex<HashMap<u64, ObservedRequests>>,
+    rows: Mutex<HashMap<u64, UnauthorizedRequestSummary>>,
     hasher: RandomState,
     /// Number of served requests that would be rejected if logins were required.
     refusable: AtomicU64,
@@ -110,12 +110,12 @@ enum RequestDisposition {
 
 impl UnauthorizedRequestLog {
     /// Records a request that was served, but would be rejected if logins were required.
-    pub fn record_served(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
+    pub fn record_served(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
         self.record(request, RequestDisposition::Served, denied, clock::wall_ms());
     }
 
     /// Records a rejected request. Also logs it, at most once a minute per address.
-    pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
+    pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
         self.record(request, RequestDisposition::Refused, denied, clock::wall_ms());
         if let Some(silent) = self.logged.record(request.from, clock::now()) {
             let UnauthorizedRequest {
@@ -134,7 +134,7 @@ impl UnauthorizedRequestLog {
 
     /// Records that a client still has a subscription or similar state that would now be rejected. The original request
     /// may be old, so it is not counted.
-    pub fn record_held(&self, request: &UnauthorizedRequest<'_>, denied: Denied) {
+    pub fn record_existing_subscription(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
         self.add_to_row(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
     }
 
@@ -149,7 +149,7 @@ impl UnauthorizedRequestLog {
     }
 
     /// Rows of this node from the last day, latest first.
-    pub fn rows(&self) -> Vec<ObservedRequests> {
+    pub fn rows(&self) -> Vec<UnauthorizedRequestSummary> {
         self.list(clock::wall_ms())
     }
 
@@ -157,7 +157,7 @@ impl UnauthorizedRequestLog {
         &self,
         request: &UnauthorizedRequest<'_>,
         answered: RequestDisposition,
-        denied: Denied,
+        denied: AccessDenied,
         now_ms: i64,
     ) {
         let count = match answered {
@@ -173,7 +173,7 @@ impl UnauthorizedRequestLog {
         &self,
         request: &UnauthorizedRequest<'_>,
         answered: RequestDisposition,
-        denied: Denied,
+        denied: AccessDenied,
         now_ms: i64,
         more: u64,
     ) {
@@ -202,7 +202,7 @@ impl UnauthorizedRequestLog {
                 return;
             }
         }
-        let seen = ObservedRequests {
+        let seen = UnauthorizedRequestSummary {
             address: from.to_string(),
             client: truncate(client),
             application: truncate(application),
@@ -218,20 +218,20 @@ impl UnauthorizedRequestLog {
         rows.insert(key, seen);
     }
 
-    fn list(&self, now_ms: i64) -> Vec<ObservedRequests> {
+    fn list(&self, now_ms: i64) -> Vec<UnauthorizedRequestSummary> {
         let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
         let mut list: Vec<_> = rows.values().cloned().collect();
         drop(rows);
-        latest_first(&mut list);
+        sort_newest_and_truncate(&mut list);
         list
     }
 }
 
 /// Sorts rows and keeps the first [`LISTED_MAX`].
-pub(crate) fn latest_first(rows: &mut Vec<ObservedRequests>) {
+pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
     rows.sort_by(|one, other| {
-        let place = |row: &ObservedRequests| (row.address.clone(), row.request.clone());
+        let place = |row: &UnauthorizedRequestSummary| (row.address.clone(), row.request.clone());
         other
             .last_ms
             .cmp(&one.last_ms)
@@ -248,8 +248,9 @@ fn truncate(text: &str) -> String {
 
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
-    pub fn is_observing(&self) -> bool {
-        self.applications() == Guarded::FromFirstAdministrator && self.state.access().is_initialized()
+    pub fn is_recording_unauthorized_requests(&self) -> bool {
+        self.application_auth_mode() == Guarded::FromFirstAdministrator
+            && self.state.access_directory().is_initialized()
     }
 
     /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the
@@ -259,21 +260,24 @@ impl Access {
         &self,
         who: &Identity,
         credentials: &Credentials<'_>,
-        denied: Denied,
-    ) -> (String, Denied) {
-        let has_ended = matches!(denied, Denied::NoUser | Denied::Token(TokenError::Expired));
+        denied: AccessDenied,
+    ) -> (String, AccessDenied) {
+        let has_ended = matches!(
+            denied,
+            AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired)
+        );
         // Verify as of time 0, so that only the signature is checked.
         let claims = credentials
             .token
             .filter(|_| has_ended)
-            .and_then(|token| self.keys()?.read(token, 0).ok());
+            .and_then(|token| self.keys()?.verify_token(token, 0).ok());
         match (who, claims, credentials.login) {
             (Identity::Nobody, Some(claims), _) => {
                 let directory = self.directory();
                 let is_locked = directory
                     .user(&claims.user)
                     .is_some_and(|user| user.locked && user.created == claims.created);
-                (claims.user, if is_locked { Denied::Locked } else { denied })
+                (claims.user, if is_locked { AccessDenied::Locked } else { denied })
             }
             (Identity::Nobody, None, Some((user, _))) => (user.to_owned(), denied),
             _ => (who.name().to_owned(), denied),
@@ -300,12 +304,22 @@ mod tests {
     #[test]
     fn identical_requests_merge_and_expire_after_one_day() {
         let observed = UnauthorizedRequestLog::default();
-        observed.record(&request("a", 1), RequestDisposition::Served, Denied::NoUser, 10);
-        observed.record(&request("a", 1), RequestDisposition::Served, Denied::NoUser, 20);
+        observed.record(
+            &request("a", 1),
+            RequestDisposition::Served,
+            AccessDenied::NoUser,
+            10,
+        );
+        observed.record(
+            &request("a", 1),
+            RequestDisposition::Served,
+            AccessDenied::NoUser,
+            20,
+        );
         observed.record(
             &request("a", 2),
             RequestDisposition::Refused,
-            Denied::NotAllowed,
+            AccessDenied::NotAllowed,
             30,
         );
         let list = observed.list(30);
@@ -324,7 +338,7 @@ mod tests {
             observed.record(
                 &request(&number.to_string(), 1),
                 RequestDisposition::Served,
-                Denied::NoUser,
+                AccessDenied::NoUser,
                 1,
             );
         }
@@ -332,7 +346,7 @@ mod tests {
         observed.record(
             &request(&last, 2),
             RequestDisposition::Served,
-            Denied::NoUser,
+            AccessDenied::NoUser,
             RETENTION_MS + 1,
         );
         let list = observed.list(RETENTION_MS + 1);

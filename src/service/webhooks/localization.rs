@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::alerts::{Alert, AlertNotice};
-use super::filter::Kind;
+use super::filter::WebhookEventKind;
 use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
 
@@ -21,10 +21,10 @@ pub enum Language {
 }
 
 /// A message template in English and in Chinese. `{0}`, `{1}` and `{2}` are placeholders.
-pub(super) type SentenceTemplate = [&'static str; 2];
+pub(super) type LocalizedTemplate = [&'static str; 2];
 
 /// Annotations that the audit log appends to a target name, with their Chinese translations.
-const NOTES: [SentenceTemplate; 11] = [
+const TARGET_ANNOTATIONS: [LocalizedTemplate; 11] = [
     ["variant ", "灰度版本 "],
     ["cluster ", "集群 "],
     ["taken out until ", "已下线，直到 "],
@@ -49,7 +49,7 @@ impl Language {
     }
 
     /// Renders a template in this language. Braces in the values are left unchanged.
-    pub(super) fn render(self, [english, chinese]: SentenceTemplate, values: &[&str]) -> String {
+    pub(super) fn render(self, [english, chinese]: LocalizedTemplate, values: &[&str]) -> String {
         let wording = if self == Language::Chinese {
             chinese
         } else {
@@ -68,11 +68,11 @@ impl Language {
     }
 
     /// The sentence for a row of the audit log.
-    pub(super) fn change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
+    pub(super) fn render_change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
         let deed = match Action::from_name(action) {
             Some(action) => {
-                let subject = AuditSubject::of(action, target);
-                let [first, second] = self.values(subject, action, target);
+                let subject = AuditSubject::from_audit_row(action, target);
+                let [first, second] = self.placeholder_values(subject, action, target);
                 self.render(action_template(action, subject.kind, target), &[&first, &second])
             }
             None => self.render(["performed {0} on {1}", "对 {1} 执行了 {0}"], &[action, target]),
@@ -95,35 +95,45 @@ impl Language {
     }
 
     /// The sentence for an alert.
-    pub(super) fn alert(self, notice: &AlertNotice) -> String {
+    pub(super) fn render_alert(self, notice: &AlertNotice) -> String {
         let Alert { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {
-            (Kind::Service, false) => ["Service {0} has no instances left.", "服务 {0} 已没有任何实例。"],
-            (Kind::Service, true) => ["Service {0} has instances again.", "服务 {0} 又有实例了。"],
-            (Kind::Node, false) => ["Node {0} is not responding.", "节点 {0} 没有响应。"],
-            (Kind::Node, true) => ["Node {0} has recovered.", "节点 {0} 已恢复。"],
-            (Kind::Login, _) => [
+            (WebhookEventKind::Service, false) => {
+                ["Service {0} has no instances left.", "服务 {0} 已没有任何实例。"]
+            }
+            (WebhookEventKind::Service, true) => {
+                ["Service {0} has instances again.", "服务 {0} 又有实例了。"]
+            }
+            (WebhookEventKind::Node, false) => ["Node {0} is not responding.", "节点 {0} 没有响应。"],
+            (WebhookEventKind::Node, true) => ["Node {0} has recovered.", "节点 {0} 已恢复。"],
+            (WebhookEventKind::Login, _) => [
                 "Logins from {0} are blocked: too many failed attempts.",
                 "来自 {0} 的登录被拒绝：密码错误次数过多。",
             ],
-            (Kind::Proxy, _) => [
+            (WebhookEventKind::Proxy, _) => [
                 "Most connections through proxy {0} closed at the same time. Their instances are kept for up to one \
                  minute.",
                 "代理 {0} 的大部分连接同时断开，其实例最多保留一分钟。",
             ],
-            (Kind::Backup, false) => ["The backup of node {0} failed: {1}", "节点 {0} 备份失败：{1}"],
-            (Kind::Backup, true) => [
+            (WebhookEventKind::Backup, false) => {
+                ["The backup of node {0} failed: {1}", "节点 {0} 备份失败：{1}"]
+            }
+            (WebhookEventKind::Backup, true) => [
                 "Backups of node {0} are succeeding again.",
                 "节点 {0} 的备份已恢复正常。",
             ],
-            (Kind::Config | Kind::Proposal | Kind::Administration, _) => ["{0}", "{0}"],
+            (WebhookEventKind::Config | WebhookEventKind::Proposal | WebhookEventKind::Administration, _) => {
+                ["{0}", "{0}"]
+            }
         };
-        let service = (*kind == Kind::Service).then(|| self.resource(target)).flatten();
+        let service = (*kind == WebhookEventKind::Service)
+            .then(|| self.render_resource(target))
+            .flatten();
         self.render(wording, &[service.as_deref().unwrap_or(target), reason])
     }
 
     /// The placeholder values for the template of a row.
-    fn values(self, subject: AuditSubject<'_>, action: Action, target: &str) -> [String; 2] {
+    fn placeholder_values(self, subject: AuditSubject<'_>, action: Action, target: &str) -> [String; 2] {
         let pair =
             |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
         let only = |value: String| [value, String::new()];
@@ -135,7 +145,7 @@ impl Language {
                 let rules = || self.render(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
                 [
                     id.to_string(),
-                    self.resource(first).unwrap_or_else(rules) + &self.notes(more),
+                    self.render_resource(first).unwrap_or_else(rules) + &self.translate_annotations(more),
                 ]
             }
             StoredKind::Namespace
@@ -153,18 +163,18 @@ impl Language {
             StoredKind::Role | StoredKind::Permission | StoredKind::Token => pair(target.split_once(' ')),
             StoredKind::User => {
                 let (user, notes) = target.split_at(target.find(" (").unwrap_or(target.len()));
-                only(user.to_owned() + &self.notes(notes))
+                only(user.to_owned() + &self.translate_annotations(notes))
             }
             _ if subject.namespace.is_some() => {
-                only(self.resource(target).unwrap_or_else(|| target.to_owned()))
+                only(self.render_resource(target).unwrap_or_else(|| target.to_owned()))
             }
             _ => only(target.to_owned()),
         }
     }
 
     /// Renders a string that begins with `namespace:group:type/name` in human-readable form.
-    fn resource(self, text: &str) -> Option<String> {
-        let subject = AuditSubject::of_resource(StoredKind::Config, text)?;
+    fn render_resource(self, text: &str) -> Option<String> {
+        let subject = AuditSubject::from_resource_string(StoredKind::Config, text)?;
         let (_, behind) = text.split_once('/')?;
         let (name, notes) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
         let named = match subject.item {
@@ -176,20 +186,23 @@ impl Language {
         };
         Some(match notes.trim_start() {
             "" => named,
-            notes => self.render(["{0}, {1}", "{0}，{1}"], &[&named, &self.notes(notes)]),
+            notes => self.render(
+                ["{0}, {1}", "{0}，{1}"],
+                &[&named, &self.translate_annotations(notes)],
+            ),
         })
     }
 
-    fn notes(self, notes: &str) -> String {
+    fn translate_annotations(self, notes: &str) -> String {
         let translate =
-            |text: String, wording: &SentenceTemplate| text.replace(wording[0], &self.render(*wording, &[]));
-        NOTES.iter().fold(notes.to_owned(), translate)
+            |text: String, wording: &LocalizedTemplate| text.replace(wording[0], &self.render(*wording, &[]));
+        TARGET_ANNOTATIONS.iter().fold(notes.to_owned(), translate)
     }
 }
 
-/// The template for an action. [`Language::values`] provides the values.
+/// The template for an action. [`Language::placeholder_values`] provides the values.
 #[rustfmt::skip]
-fn action_template(action: Action, kind: StoredKind, target: &str) -> SentenceTemplate {
+fn action_template(action: Action, kind: StoredKind, target: &str) -> LocalizedTemplate {
     use Action as A;
     match action {
         A::ConfigPublish => ["published the config {0}", "发布了配置 {0}"],
@@ -304,8 +317,14 @@ mod tests {
                 "ann 修改了 g 的配额。",
             ),
         ] {
-            assert_eq!(Language::English.change("ann", action, target, ""), english);
-            assert_eq!(Language::Chinese.change("ann", action, target, ""), chinese);
+            assert_eq!(
+                Language::English.render_change("ann", action, target, ""),
+                english
+            );
+            assert_eq!(
+                Language::Chinese.render_change("ann", action, target, ""),
+                chinese
+            );
         }
     }
 

@@ -17,7 +17,7 @@ pub(super) async fn list(
     all: bool,
 ) -> CommandResult {
     for namespace in namespaces {
-        crate::namespace::must_exist(&mut context, namespace).await?;
+        crate::namespace::require_namespace(&mut context, namespace).await?;
     }
     let mut found: Vec<Value> = Vec::new();
     // The server returns a separate list for each comparison state.
@@ -44,7 +44,7 @@ pub(super) async fn list(
             let params = params.each_ref().map(|(name, value)| (*name, value.as_str()));
             let mut answer = context
                 .client
-                .own(Method::GET, "/v3/console/rnacos/configs/stages", &params)
+                .request_extension(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
             has_unknown = answer.get("unknown").and_then(Value::as_u64) > Some(0);
             let items = answer.pointer_mut("/configs/pageItems").map(Value::take);
