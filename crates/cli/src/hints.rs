@@ -16,6 +16,10 @@ const GROUPS_MAX: usize = 5;
 /// # Errors
 /// The ID is the display name of a namespace and nothing is stored under it, or the server does not respond.
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
+    // Nacos calls the default namespace "", but in a script this is usually a variable that is not set.
+    if id.trim().is_empty() {
+        warn("the namespace ID is empty, which selects the namespace public");
+    }
     if matches!(id.trim(), "" | "public") {
         return Ok(());
     }
@@ -114,6 +118,19 @@ pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, grou
         name,
         listed.iter().map(|it| (it.group.as_str(), it.name.as_str())),
     );
+}
+
+/// Warns if a rule for this group and Data ID matches no config. Either may be empty, or a pattern.
+pub(crate) async fn check_rule_scope(client: &mut Client, (namespace, group, data_id): Key<'_>) {
+    if client
+        .find_configs(namespace, group, data_id)
+        .await
+        .is_ok_and(|found| found.is_empty())
+    {
+        warn(format_args!(
+            "the rule matches no existing config in namespace {namespace}"
+        ));
+    }
 }
 
 /// Warns about a probably mistyped group. `existing` are the groups and names in the namespace.

@@ -175,6 +175,9 @@ async fn set_approvals(
             describe_rules(id, &rules)
         )));
     }
+    if count > 0 && (group, name) != ("", "") {
+        crate::hints::check_rule_scope(&mut context.client, (id, group, name)).await;
+    }
     let listed = Value::from(rules.clone()).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];
     let meant = context

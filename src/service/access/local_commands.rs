@@ -111,6 +111,15 @@ impl Access {
     fn command_warning(&self, command: &LocalCommand) -> Option<String> {
         match command {
             LocalCommand::Grant { resource, .. } => {
+                let last = resource.splitn(3, ':').nth(2).unwrap_or_default();
+                if let Some((kind, _)) = last.split_once('/')
+                    && !kind.contains('*')
+                    && domain::access::Kind::parse(kind).is_none()
+                {
+                    return Some(format!(
+                        "{WARNING_PREFIX}unknown resource type {kind}; use config, naming, lock or ai"
+                    ));
+                }
                 let id = resource.split(':').next().filter(|id| !id.contains('*'))?;
                 let all = self.state.namespaces();
                 let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
@@ -122,6 +131,12 @@ impl Access {
                 Some(format!(
                     "{WARNING_PREFIX}approval rules exist, so this change is audited and reported as an emergency change"
                 ))
+            }
+            LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE => {
+                let directory = self.state.access();
+                let is_new = directory.users_with_role(role).next().is_none()
+                    && directory.role_permissions(role).next().is_none();
+                is_new.then(|| format!("{WARNING_PREFIX}role {role} is new and has no permissions"))
             }
             _ => None,
         }

@@ -103,6 +103,36 @@ fn listeners_shows_watching_client() {
 }
 
 #[test]
+fn probable_typos_succeed_with_warning() {
+    let server = TestServer::start();
+    server.run_ok("config put secret.yaml one");
+    server.run_ok("config pull out");
+    for (line, warning) in [
+        ("config put a one --namespace=", "the namespace ID is empty"),
+        ("config put a one --type ymal", "unknown type ymal"),
+        (
+            "config pull out --prune --exclude secert.yaml --yes",
+            "secert.yaml matches no config",
+        ),
+        (
+            "config push out --prune --exclude secert.yaml --yes",
+            "secert.yaml matches no config",
+        ),
+        (
+            "namespace approvals prod 1 --of-group sohp",
+            "matches no existing config",
+        ),
+        ("role add ROLE_ADMN nacos", "role ROLE_ADMN is new"),
+        (
+            "permission grant ROLE_ADMN prod:shop:confg/* r",
+            "unknown resource type confg",
+        ),
+    ] {
+        server.run(line).assert_exit(0, warning);
+    }
+}
+
+#[test]
 fn version_prints_same_as_flag() {
     let server = TestServer::start();
     assert_eq!(server.run_ok("version"), server.run_ok("--version"));

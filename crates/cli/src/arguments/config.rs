@@ -421,8 +421,25 @@ pub(crate) struct Excluded {
 
 impl Excluded {
     pub(crate) fn contains(&self, group: &str, data_id: &str) -> bool {
-        let patterns = self.exclude.iter().filter(|text| !text.is_empty());
-        let mut patterns = patterns.map(|text| Pattern::blur(text));
-        patterns.any(|pattern| pattern.matches(data_id) || pattern.matches(&format!("{group}/{data_id}")))
+        self.exclude
+            .iter()
+            .any(|pattern| matches_config(pattern, group, data_id))
     }
+
+    /// Warns about each pattern that matches none of these groups and Data IDs, and so protects nothing from deletion.
+    pub(crate) fn warn_of_unmatched<'a>(&self, names: impl Iterator<Item = &'a (String, String)> + Clone) {
+        for pattern in &self.exclude {
+            if !names
+                .clone()
+                .any(|(group, data_id)| matches_config(pattern, group, data_id))
+            {
+                crate::output::warn(format_args!("--exclude {pattern} matches no config"));
+            }
+        }
+    }
+}
+
+fn matches_config(text: &str, group: &str, data_id: &str) -> bool {
+    let pattern = Pattern::blur(text);
+    !text.is_empty() && (pattern.matches(data_id) || pattern.matches(&format!("{group}/{data_id}")))
 }

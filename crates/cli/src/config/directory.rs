@@ -343,7 +343,13 @@ async fn files_to_prune(
         return Ok(gone);
     }
     let mut shown = String::new();
-    for file in Tree::read(dir)?.configs {
+    let files = Tree::read(dir)?.configs;
+    let names: Vec<_> = files
+        .iter()
+        .map(|file| (file.group.clone(), file.data_id.clone()))
+        .collect();
+    options.excluded.warn_of_unmatched(names.iter().chain(there));
+    for file in files {
         let name = (file.group, file.data_id);
         if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {
             continue;

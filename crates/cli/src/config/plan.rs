@@ -109,6 +109,9 @@ impl PublishPlan {
             .into_iter()
             .map(|it| ((it.group.to_string(), it.data_id.to_string()), it));
         let mut there: BTreeMap<_, _> = there.collect();
+        if let Some(excluded) = prune {
+            excluded.warn_of_unmatched(there.keys());
+        }
         let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
         for (group, data_id) in firsts {
             crate::hints::warn_of_new_group(

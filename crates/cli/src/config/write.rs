@@ -122,6 +122,17 @@ struct NewContent<'a> {
 pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
     let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.route());
     let how = ChangeOptions::new(command.message.as_deref().unwrap_or_default(), &route);
+    let types = domain::model::ConfigType::ALL.map(domain::model::ConfigType::as_str);
+    if let Some(unknown) = command
+        .kind
+        .as_deref()
+        .filter(|name| !name.is_empty() && !types.contains(name))
+    {
+        crate::output::warn(format_args!(
+            "unknown type {unknown} is stored as text; known types: {}",
+            types.join(", ")
+        ));
+    }
     let new = NewContent {
         content: &file.text,
         attributes: Attributes {
