@@ -4,8 +4,8 @@
 //!
 //! ```text
 //! cargo test -p raft --test sim                                    what CI runs
-//! SIM_SEED=17 SIM_TRACE=1 cargo test -p raft --test sim one_seed   one seed, every event on stderr
-//! SIM_SEEDS=100000 SIM_STEPS=5000 cargo test -p raft --test sim fresh_seeds -- --nocapture
+//! SIM_SEED=17 SIM_TRACE=1 cargo test -p raft --test sim single_seed   one seed, every event on stderr
+//! SIM_SEEDS=100000 SIM_STEPS=5000 cargo test -p raft --test sim random_seeds -- --nocapture
 //!                                                                  a long run over fresh seeds
 //! SIM_FAILURES=10 ...                                              goes on until so many seeds have failed
 //! cargo test -p raft --test sim --features seeded-bugs seeded      the simulator finds its seeded bugs

@@ -90,7 +90,7 @@ const LONG_FUNCTIONS: &[&str] = &[
     "raft/src/node.rs: new",
     // Dispatch functions: one match arm with a single call for each command or query.
     "crates/cli/src/config.rs: run",
-    "src/service/peer_handlers.rs: answer_node",
+    "src/service/peer_handlers.rs: handle_peer_query",
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;

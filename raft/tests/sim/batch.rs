@@ -142,7 +142,7 @@ pub(crate) fn assert_batch_passes(name: &str, batch: &Batch) {
     }
     for (seed, violation) in &summary.failures {
         eprintln!(
-            "seed {seed} fails: {}: {}\nagain with SIM_SEED={seed} SIM_STEPS={} SIM_TRACE=1 cargo test -p raft --test sim one_seed",
+            "seed {seed} fails: {}: {}\nagain with SIM_SEED={seed} SIM_STEPS={} SIM_TRACE=1 cargo test -p raft --test sim single_seed",
             violation.invariant, violation.text, batch.steps
         );
     }

@@ -18,7 +18,7 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 |---|---|---|
 | config | `RNACOS_CONFIG_MAX_CONTENT`, at most {crates/engine/src/settings CONTENT_BYTES_MAX} | 400 |
 | request body; import file | {src/http/server/limits BODY_BYTES_MAX}; {src/http/server/limits UPLOAD_BYTES_MAX} | 413 |
-| concurrent imports over {src/http/server/limits UPLOAD_FROM_BYTES} | {src/http/server/limits UPLOADS_MAX} | 503 |
+| concurrent imports over {src/http/server/limits DISK_UPLOAD_THRESHOLD_BYTES} | {src/http/server/limits UPLOADS_MAX} | 503 |
 | free space for such an import | twice the file, and {src/service/base/node FREE_BYTES_MIN} | 507 |
 | all bodies over {src/http/server/limits BODY_SMALL_BYTES_MAX}, in total | {src/http/server/limits BODIES_BYTES_MAX} | 503 |
 | request line | {src/http/server/limits LONG_LINE_BYTES_MAX} for POST and PUT, otherwise 64 KiB | 414 |
@@ -27,12 +27,12 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | pause within a body | {src/http/server/limits BODY_IDLE_TIMEOUT} | 408, closed |
 | idle connection | {src/http/server/limits KEEP_ALIVE} | closed |
 | connections | `RNACOS_HTTP_CONNECTIONS_MAX`, and [a 10% reserve](../operations/overload.md#connections) | 503, closed |
-| [expensive reads](../operations/overload.md#expensive-reads) | {src/service/clients/expensive BYTES_MAX} together | wait, then 503 |
+| [expensive reads](../operations/overload.md#expensive-reads) | {src/service/clients/expensive MEMORY_BUDGET_BYTES} together | wait, then 503 |
 | parameters | {src/http/form PARAMETERS_MAX} | 400 |
 | page of a config's history; of `/v2/ns/service/list` | {src/http/config/history PAGE_SIZE_MAX}; {src/http/naming/v2 PAGE_SIZE_MAX} entries | truncated, as in Nacos |
 | subscribers of a service in a list | {src/service/naming/subscribers RESPONSE_BYTES_MAX} for each node, about 30,000 | 400 |
 | instances found by a partial address | {src/service/naming/find INSTANCES_MAX} | 400 |
-| configs of a long poll | {src/service/config/listen LISTENED_MAX} | 400 |
+| configs of a long poll | {src/service/config/listen LISTENED_CONFIGS_MAX} | 400 |
 | memory for listeners | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; for one client 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | 503 after 1 to 3 s |
 ";
 
@@ -45,10 +45,10 @@ const GRPC_LIMITS_TEMPLATE: &str = "\
 | [throttled](../operations/overload.md#throttling) requests of a connection | {src/service/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
 | request or response | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
 | message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {src/grpc/body BODY_TIMEOUT} | closed |
-| large or incomplete requests; incomplete stream messages from {src/grpc/body STEP_BYTES} | {src/grpc/body CONNECTION_BODIES_BYTES_MAX} for each connection, {src/grpc/body BODIES_BYTES_MAX} in total | gRPC status 8; for streams, closed |
+| large or incomplete requests; incomplete stream messages from {src/grpc/body RESERVATION_STEP_BYTES} | {src/grpc/body CONNECTION_BODIES_BYTES_MAX} for each connection, {src/grpc/body BODIES_BYTES_MAX} in total | gRPC status 8; for streams, closed |
 | request body timeout | {src/grpc/body BODY_TIMEOUT} | gRPC status 4 |
 | unread responses | {src/grpc/session RESPONSES_BYTES_MAX}, {src/grpc/session RESPONSE_TIMEOUT} | stream reset |
-| unread pushes | {src/grpc/message_queue WAITING_BYTES_MAX} | pushed again later |
+| unread pushes | {src/grpc/message_queue QUEUED_BYTES_MAX} | pushed again later |
 | headers | {crates/engine/src/listener header_bytes_max} | 431 |
 | request before the connection setup | waits {src/grpc/session REGISTRATION_TIMEOUT} | error: not registered |
 ";
@@ -66,7 +66,7 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 | metadata of an instance or service | {crates/domain/src/model/validate METADATA_MAX} characters, names and values together, or `RNACOS_NAMING_METADATA_MAX` |
 | namespaces | {crates/domain/src/namespace NAMESPACES_MAX} |
 | gray versions of a config | {crates/domain/src/config/gray GRAY_VERSIONS_MAX} |
-| configs in one long poll | {src/service/config/listen LISTENED_MAX} |
+| configs in one long poll | {src/service/config/listen LISTENED_CONFIGS_MAX} |
 | patterns of a connection; names that match one | {src/service/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_MAX} |
 | gRPC message | {proto/src/grpc MESSAGE_BYTES_MAX}, so larger content requires HTTP |
 | history | {src/server/tasks/retention HISTORY_RETENTION_MS}, and `RNACOS_CONFIG_HISTORY_MAX` entries of a config |
@@ -85,16 +85,16 @@ const INTERNAL_LIMITS_TEMPLATE: &str = "\
 
 | Clients and registry | Limit | When exceeded |
 |---|---|---|
-| configs watched by one connection | {src/service/config/watch WATCHED_MAX}, and the [memory for listeners](#http) | rejected (503) |
+| configs watched by one connection | {src/service/config/watch WATCHED_CONFIGS_MAX}, and the [memory for listeners](#http) | rejected (503) |
 | unacknowledged config notifications | {crates/engine/src/push/outbox OUTSTANDING_MAX} per connection | the rest waits for an acknowledgement or its timeout ({src/grpc/handlers/config/listen ACK_TIMEOUT}) |
 | watched patterns | {src/service/fuzzy PATTERNS_MAX} per connection, {crates/engine/src/push/patterns PATTERNS_MAX} distinct patterns per node; {crates/engine/src/push/patterns MATCHES_MAX} matches each | error 50310; additional matches omitted, 50311 |
 | memory for service subscriptions | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; a client gets 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | rejected (503) |
-| subscriptions; instances of one connection | {src/service/naming/client SUBSCRIBED_MAX}; {src/service/naming/client INSTANCES_PER_CONNECTION_MAX} | rejected (503), nothing changed |
-| instances of one batch | {src/service/naming/client BATCH_MAX} | rejected (400), nothing changed |
+| subscriptions; instances of one connection | {src/service/naming/client SUBSCRIPTIONS_PER_CONNECTION_MAX}; {src/service/naming/client INSTANCES_PER_CONNECTION_MAX} | rejected (503), nothing changed |
+| instances of one batch | {src/service/naming/client BATCH_INSTANCES_MAX} | rejected (400), nothing changed |
 | records of all nodes | [memory budget](../operations/capacity.md#memory-budgets); a node always writes {crates/engine/src/capacity OWN_RECORDS_MIN} of its own | new instances are rejected (503), nothing changed |
 | forwarded requests without a response | {crates/engine/src/discovery/network PENDING_FORWARDS_MAX} per node, {crates/engine/src/discovery/network FORWARD_TIMEOUT} each | handled on this node |
 | unacknowledged service lists | {src/service/naming/watch UNACKNOWLEDGED_BYTES_MAX} per client, or one list | the rest waits and is sent in its newest state |
-| UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} per node, {crates/engine/src/push/udp PER_ADDRESS_MAX} per address; one datagram in {crates/engine/src/push/udp MIN_PUSH_INTERVAL}, with {crates/engine/src/push/udp SEND_ATTEMPTS_MAX} attempts | not notified; the client polls |
+| UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} per node, {crates/engine/src/push/udp SUBSCRIPTIONS_PER_ADDRESS_MAX} per address; one datagram in {crates/engine/src/push/udp MIN_PUSH_INTERVAL}, with {crates/engine/src/push/udp SEND_ATTEMPTS_MAX} attempts | not notified; the client polls |
 | health checks in flight | {crates/engine/src/probe/runner CONCURRENT_CHECKS_MAX} per node, {crates/engine/src/probe/prober LOOKUPS_MAX} of them resolving a name; {crates/engine/src/probe/prober CONNECT_TIMEOUT} to connect, {crates/engine/src/probe/prober RESPONSE_TIMEOUT} and {crates/engine/src/probe/prober RESPONSE_BYTES_MAX} for a response | the others wait |
 | metadata that operators set for an instance | {crates/domain/src/state OVERRIDE_METADATA_BYTES_MAX} | rejected (21004) |
 | a member's response to an operator's query | {src/service/peer_queries PEER_QUERY_TIMEOUT} and {crates/engine/src/cluster/limits CALL_REPLY_BYTES_MAX}; of these {src/service/naming/subscribers RESPONSE_BYTES_MAX} for subscribers, {src/service/config/listeners RESPONSE_BYTES_MAX} for an address's configs | the member counts as unresponsive; additional subscribers are only counted, additional configs omitted |
@@ -122,7 +122,7 @@ const AI_LIMITS_TEMPLATE: &str = "\
 |---|---|
 | tools of a version | {crates/domain/src/model/validate CONTENT_MAX} |
 | template of a prompt | {crates/domain/src/ai/prompt TEMPLATE_BYTES_MAX} |
-| skill | {crates/domain/src/ai/skill FILES_MAX} files, {crates/domain/src/ai/skill PACKED_MAX} compressed, {crates/domain/src/ai/skill UNPACKED_MAX} uncompressed; no links, and no paths outside its directory |
+| skill | {crates/domain/src/ai/skill FILES_MAX} files, {crates/domain/src/ai/skill ZIP_BYTES_MAX} compressed, {crates/domain/src/ai/skill UNPACKED_BYTES_MAX} uncompressed; no links, and no paths outside its directory |
 | versions of a prompt or skill | {crates/domain/src/ai/resource VERSIONS_MAX} |
-| skill uploads extracted concurrently | {src/service/ai/resources UPLOADS_MAX}; others are rejected (503) |
+| skill uploads extracted concurrently | {src/service/ai/resources CONCURRENT_UPLOADS_MAX}; others are rejected (503) |
 ";

@@ -14,8 +14,8 @@ const METHODS_MAX: usize = 40;
 const PLAIN_DATA_STRUCTS: &[&str] = &[
     "src/service/cluster/members.rs: MemberState",
     "src/service/config/request.rs: NewConfig",
-    "src/service/follow.rs: Status",
-    "src/service/follow/report.rs: Report",
+    "src/service/follow.rs: SyncStatus",
+    "src/service/follow/report.rs: SyncReport",
     "src/service/naming/metrics.rs: NamingMetrics",
     "src/service/naming/switches.rs: Switches",
 ];
