@@ -8,7 +8,7 @@
 //! SIM_SEEDS=100000 SIM_STEPS=5000 cargo test -p raft --test sim random_seeds -- --nocapture
 //!                                                                  a long run over fresh seeds
 //! SIM_FAILURES=10 ...                                              goes on until so many seeds have failed
-//! cargo test -p raft --test sim --features seeded-bugs seeded      the simulator finds its seeded bugs
+//! cargo test -p raft --test sim --features seeded-bugs injected    the simulator finds its seeded bugs
 //! ```
 //!
 //! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not count. A batch

@@ -133,7 +133,7 @@ impl Access {
                 ))
             }
             LocalCommand::Bind { role, .. } if role != ADMINISTRATOR_ROLE => {
-                let directory = self.state.access();
+                let directory = self.state.access_directory();
                 let is_new = directory.users_with_role(role).next().is_none()
                     && directory.role_permissions(role).next().is_none();
                 is_new.then(|| format!("{WARNING_PREFIX}role {role} is new and has no permissions"))
