@@ -3,10 +3,10 @@
 //! ```text
 //!  TCP -> listener -> connection_task (one a connection, HTTP/2)
 //!                        |- /rnacos.cluster.Peer/*            -> cluster::PeerServer
-//!                        `- conversation (one a connection)
+//!                        `- session (one a connection)
 //!                             |- /Request/request             -> dispatch -> handlers -> service
 //!                             `- /BiRequestStream/...         -> stream -> connection::Connections
-//!                                                                            ^ push, detection
+//!                                                                            ^ push, liveness
 //! ```
 //!
 //! - [`engine::listener`]: accepts and limits connections. `connection_task` is the task of one connection, and

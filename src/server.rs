@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use raft::Boot;
-use storage::{OpenedStorage, Verifier};
+use storage::{OpenedStorage, Verifier, WriterMetrics};
 use tokio::sync::watch;
 
 use self::membership::peer_connections::PeerConnections;
@@ -23,11 +23,13 @@ use self::start::ports::Ports;
 pub use self::start::tuning::Tuning;
 use self::start::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
+use crate::service::Services;
 use domain::state::{Reader, State};
 use engine::clock;
-use engine::cluster::ClusterToken;
+use engine::cluster::{ClusterToken, PeerServer};
 use engine::consensus::{Handle, Node, NodeParts};
 use engine::discovery::Discovery;
+use engine::listener::Listener;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
@@ -103,10 +105,7 @@ impl Server {
         let server = connections.connect(&observers.discovery);
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
-        let (core, handle, inbox) = Node::start(core)?;
-        let (writer, peers) = (core.log_metrics(), &connections.peers);
-        peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
-        drop(node.spawn(engine::urgent::run_urgent(Box::pin(core.run()))));
+        let (handle, writer) = start_consensus(core, &connections, &reader, &node)?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
@@ -122,12 +121,7 @@ impl Server {
             stopping: &clients,
         };
         let services = start::wiring::build_services(&foundation, company);
-        peers.attach_services(&services);
-        let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
-        observers.disconnect_on_reload(Arc::clone(gateway.connections()));
-        let counters = Arc::clone(&services.operation.metrics.grpc);
-        ports.certificates.watch_for_changes(&clients);
-        listener.serve(Some(server), gateway.clone(), counters, &clients, &network);
+        let gateway = serve_grpc(&services, &foundation, listener, server, &network);
         let is_repair_due = ports
             .serve_probes_during(start::wiring::start(&services, &foundation, committed))
             .await?;
@@ -332,6 +326,42 @@ impl Server {
         }
         answered && stopped && hung_up
     }
+}
+
+/// Starts the raft core and attaches it to the peer server. Returns its handle and the metrics of the log writer.
+fn start_consensus(
+    parts: NodeParts,
+    connections: &PeerConnections,
+    reader: &Arc<Reader>,
+    node: &Shutdown,
+) -> anyhow::Result<(Handle, Arc<WriterMetrics>)> {
+    let (core, handle, inbox) = Node::start(parts)?;
+    let (writer, peers) = (core.log_metrics(), &connections.peers);
+    peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
+    drop(node.spawn(engine::urgent::run_urgent(Box::pin(core.run()))));
+    Ok((handle, writer))
+}
+
+/// Makes the services available to peers and clients on the gRPC port.
+fn serve_grpc(
+    services: &Arc<Services>,
+    from: &ServiceBuildContext<'_>,
+    listener: Listener,
+    server: Arc<PeerServer>,
+    network: &Shutdown,
+) -> Arc<Gateway> {
+    from.connections.peers.attach_services(services);
+    let gateway = Gateway::new(
+        Arc::clone(services),
+        from.settings.network.compress,
+        from.stopping.clone(),
+    );
+    from.observers
+        .disconnect_on_reload(Arc::clone(gateway.connections()));
+    let counters = Arc::clone(&services.operation.metrics.grpc);
+    from.ports.certificates.watch_for_changes(from.stopping);
+    listener.serve(Some(server), gateway.clone(), counters, from.stopping, network);
+    gateway
 }
 
 fn core_parts(

@@ -146,20 +146,7 @@ impl Services {
             ..ServiceDependencies::default()
         };
         self.add_provider_dependencies(&mut found, &own, &processes, &used);
-        found
-            .called
-            .retain(|(service, _)| naming.is_visible(&Resource::service(service)));
-        found
-            .configs
-            .retain(|key| config.is_visible(&Resource::config(key)));
-        for callers in &mut found.callers {
-            callers
-                .services
-                .retain(|one| naming.is_visible(&Resource::service(one)));
-            callers
-                .configs
-                .retain(|key| config.is_visible(&Resource::config(key)));
-        }
+        retain_visible(&mut found, naming, config);
         found
     }
 
@@ -327,6 +314,24 @@ impl Services {
                 .map(|service| (service.clone(), registry.service_counts(&service)))
                 .collect();
         });
+    }
+}
+
+/// Removes the services and configs that the client may not see.
+fn retain_visible(found: &mut ServiceDependencies, naming: &VisibilityFilter, config: &VisibilityFilter) {
+    found
+        .called
+        .retain(|(service, _)| naming.is_visible(&Resource::service(service)));
+    found
+        .configs
+        .retain(|key| config.is_visible(&Resource::config(key)));
+    for callers in &mut found.callers {
+        callers
+            .services
+            .retain(|one| naming.is_visible(&Resource::service(one)));
+        callers
+            .configs
+            .retain(|key| config.is_visible(&Resource::config(key)));
     }
 }
 

@@ -47,17 +47,7 @@ impl Services {
         self.operation.backups.render_metrics(&mut page);
         self.migration.follow.render_metrics(&mut page);
         self.operation.webhooks.render_metrics(&mut page);
-        page.add_integer(&names::CONFIGS, &[], self.configs.state.config_count() as u64);
-        page.add_integer(
-            &names::CONFIG_VARIANTS,
-            &[],
-            self.configs.state.gray_count() as u64,
-        );
-        page.add_integer(
-            &names::NAMESPACES,
-            &[],
-            self.configs.state.namespaces().len().saturating_sub(1) as u64,
-        );
+        self.render_config_metrics(&mut page);
         self.naming.subscribers.render_naming_metrics(&mut page);
         page.add_integer(
             &names::NAMING_KEPT,
@@ -79,6 +69,21 @@ impl Services {
             (self.operation.metrics.log_lines_dropped)(),
         );
         Some(page.finish())
+    }
+
+    /// The numbers of configs, gray versions and namespaces.
+    fn render_config_metrics(&self, page: &mut Page) {
+        page.add_integer(&names::CONFIGS, &[], self.configs.state.config_count() as u64);
+        page.add_integer(
+            &names::CONFIG_VARIANTS,
+            &[],
+            self.configs.state.gray_count() as u64,
+        );
+        page.add_integer(
+            &names::NAMESPACES,
+            &[],
+            self.configs.state.namespaces().len().saturating_sub(1) as u64,
+        );
     }
 
     /// Metrics of notifications to listeners and subscribers.

@@ -26,21 +26,7 @@ pub(super) async fn show_callers(
         .await?;
     let mut rows = Vec::new();
     for caller in array_field(&found, "callers") {
-        let offered = array_field(caller, "services").map(|one| field(one, "name"));
-        let names: Vec<_> = offered
-            .chain([field(caller, "application")])
-            .filter(|name| !name.is_empty())
-            .collect();
-        let addresses: Vec<_> = array_field(caller, "addresses")
-            .filter_map(Value::as_str)
-            .collect();
-        let name = names.first().cloned().unwrap_or_else(|| "-".to_owned());
-        rows.push([
-            "caller".to_owned(),
-            name,
-            number_field(caller, "count"),
-            addresses.join(" "),
-        ]);
+        rows.push(caller_row(caller));
     }
     for one in array_field(&found, "called") {
         let healthy = format!(
@@ -80,6 +66,25 @@ pub(super) async fn show_callers(
         ["WHAT", "NAME", "COUNT", "WHERE"],
         &rows,
     ))
+}
+
+/// Returns the table row for one group of callers.
+fn caller_row(caller: &Value) -> [String; 4] {
+    let offered = array_field(caller, "services").map(|one| field(one, "name"));
+    let names: Vec<_> = offered
+        .chain([field(caller, "application")])
+        .filter(|name| !name.is_empty())
+        .collect();
+    let addresses: Vec<_> = array_field(caller, "addresses")
+        .filter_map(Value::as_str)
+        .collect();
+    let name = names.first().cloned().unwrap_or_else(|| "-".to_owned());
+    [
+        "caller".to_owned(),
+        name,
+        number_field(caller, "count"),
+        addresses.join(" "),
+    ]
 }
 
 /// Shows services that have lost their last instance during the last day.

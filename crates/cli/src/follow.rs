@@ -47,19 +47,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         }
         FollowCommand::Status { dismiss, server } => {
             let mut context = Context::read_only(server, settings)?;
-            if *dismiss {
-                context.confirm_write("dismiss the conflicts")?;
-                send_action(&mut context, "dismiss").await?;
-            }
-            let status = context
-                .client
-                .request_extension(Method::GET, SYNC_API_PATH, &[])
-                .await?;
-            if context.json {
-                return Ok(Output::json(&status));
-            }
-            let is_nothing = status.is_null();
-            Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
+            show_status(&mut context, *dismiss).await
         }
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
@@ -85,6 +73,23 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             finish_sync(&mut context, *force).await
         }
     }
+}
+
+/// Shows the sync status. With `dismiss`, first clears the list of conflicts.
+async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
+    if dismiss {
+        context.confirm_write("dismiss the conflicts")?;
+        send_action(context, "dismiss").await?;
+    }
+    let status = context
+        .client
+        .request_extension(Method::GET, SYNC_API_PATH, &[])
+        .await?;
+    if context.json {
+        return Ok(Output::json(&status));
+    }
+    let is_nothing = status.is_null();
+    Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
 }
 
 async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {

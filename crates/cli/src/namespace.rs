@@ -193,17 +193,7 @@ async fn set_approvals(
         describe_rules(id, &rules)
     ))?;
     if let Some(reason) = &more.propose {
-        let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
-        let made = context
-            .client
-            .post_extension_json("/v3/console/rnacos/proposals", &[], body.to_string())
-            .await?;
-        let done = format!(
-            "proposed new approval rules for namespace {id} (proposal {}){}",
-            made["id"],
-            format_warnings(&made)
-        );
-        return Ok(Output::success(context.json, done));
+        return propose_rules(&mut context, id, &rules, reason).await;
     }
     params.extend(
         more.emergency
@@ -223,6 +213,21 @@ async fn set_approvals(
         context.json,
         describe_rules(id, stored) + &outlook,
     ))
+}
+
+/// Creates a proposal to replace the approval rules of namespace `id`.
+async fn propose_rules(context: &mut Context, id: &str, rules: &[Value], reason: &str) -> CommandResult {
+    let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
+    let made = context
+        .client
+        .post_extension_json("/v3/console/rnacos/proposals", &[], body.to_string())
+        .await?;
+    let done = format!(
+        "proposed new approval rules for namespace {id} (proposal {}){}",
+        made["id"],
+        format_warnings(&made)
+    );
+    Ok(Output::success(context.json, done))
 }
 
 /// Describes all rules of a namespace.

@@ -90,20 +90,23 @@ impl ServerSelection {
             matches!(node, Some(LocalNode::Running(_))) || self.is_setting_set(&HTTP_PORT_SETTINGS);
         let local = SocketAddr::new(network.host, network.http_port);
         match url.filter(|url| is_local && !is_url_of_local_node(url, local)) {
-            Some(url) => {
-                let why = format!(
-                    "URL {} does not match the local node at {local} (selected by the data directory or HTTP port \
-                     setting)",
-                    domain::model::without_credentials(&url)
-                );
-                self.reject_flags(
-                    &[&DATA_DIR_SETTINGS[..], &HTTP_PORT_SETTINGS].concat(),
-                    &why,
-                    "remove --data-dir and --http-port, or --url, RNACOS_URL and --profile",
-                )
-            }
+            Some(url) => self.reject_url_mismatch(&url, local),
             None => Ok(()),
         }
+    }
+
+    /// Reports that `url` is not the local node: an error if a flag selected that node, otherwise a warning.
+    fn reject_url_mismatch(&self, url: &str, local: SocketAddr) -> Result<(), Failure> {
+        let why = format!(
+            "URL {} does not match the local node at {local} (selected by the data directory or HTTP port \
+             setting)",
+            domain::model::without_credentials(url)
+        );
+        self.reject_flags(
+            &[&DATA_DIR_SETTINGS[..], &HTTP_PORT_SETTINGS].concat(),
+            &why,
+            "remove --data-dir and --http-port, or --url, RNACOS_URL and --profile",
+        )
     }
 
     /// Warns if a URL is given to a command that does not use the HTTP API. `instead` describes what the command uses.

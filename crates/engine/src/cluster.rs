@@ -2,9 +2,9 @@
 //!
 //! ```text
 //!                      this node                                   another node
-//!   consensus --send--> Transport -> Peer -> Lane (queue, task) ==== HTTP/2 ====> grpc::listener
+//!   consensus --send--> Transport -> Peer -> Lane (queue, task) ==== HTTP/2 ====> listener
 //!                          ^                  control, log, bulk                      |
-//!                          | called, guests                                        Door -> Visit
+//!                          | called, guests                                        PeerServer -> InboundConnection
 //!                       PeerService <-- messages, calls, sightings -------------------+
 //! ```
 //!

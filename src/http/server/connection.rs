@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::future::{Future, poll_fn};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::Arc;
@@ -40,7 +40,8 @@ use crate::http::router::{self, RouteMatch};
 use crate::http::routes::{Call, RequiredData, Route, Verb};
 use crate::service::Services;
 use crate::service::access::Identity;
-use crate::service::clients::admission::ConnectionSlot;
+use crate::service::base::caller::Authorization;
+use crate::service::clients::admission::{Client, ConnectionSlot};
 use crate::service::clients::busiest::{ClientCounterKey, CountedRequest};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -296,15 +297,7 @@ async fn admit_and_handle(
             Ok(admitted) => (admitted, None),
             Err(refusal) => ((Identity::Nobody, None), Some(refusal)),
         };
-    let mut call = Call {
-        services,
-        route,
-        request: &request,
-        params,
-        who,
-        waited: Duration::ZERO,
-        authorization,
-    };
+    let mut call = new_call(services, route, &request, params, who, authorization);
     refusal = refusal.or_else(|| crate::http::cross_site::cross_site_rejection(&call));
     // A flood of unauthorized requests is throttled like any other. Boxed, because few requests need it.
     let admission = &services.clients.admission;
@@ -338,10 +331,44 @@ async fn admit_and_handle(
     let result = result.unwrap_or_else(|()| Err(handler_panic_error(services, route)));
     let reply =
         result.unwrap_or_else(|error| handler_error_reply(route, uri.path(), rights.as_ref(), &error));
+    finish_request(services, route, reply, audited, client, tally, head_only)
+}
+
+/// Builds the handler's input for a request that has not yet waited for admission.
+fn new_call<'a>(
+    services: &'a Arc<Services>,
+    route: &'static Route,
+    request: &'a Request,
+    params: Params<'a>,
+    who: Identity,
+    authorization: Option<Authorization>,
+) -> Call<'a> {
+    Call {
+        services,
+        route,
+        request,
+        params,
+        who,
+        waited: Duration::ZERO,
+        authorization,
+    }
+}
+
+/// Writes the audit log entry, charges the client for the reply, and removes the body for a HEAD request.
+fn finish_request(
+    services: &Services,
+    route: &Route,
+    reply: Reply,
+    audited: Option<(Identity, IpAddr)>,
+    client: Client,
+    tally: ClientCounterKey,
+    head_only: bool,
+) -> Reply {
     if let Some((who, from)) = audited {
         let (user, method, status) = (who.name(), route.verb.as_str(), reply.status().as_u16());
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
+    let admission = &services.clients.admission;
     admission.charge(client, tally, expensive::cost(&reply));
     if head_only {
         reply::without_body(reply)

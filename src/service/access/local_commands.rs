@@ -57,14 +57,7 @@ impl Access {
                 format!("assigned role {role} to user {user}")
             }
             LocalCommand::Unbind { role, user } => {
-                let unbind = self.accounts.unbind_role(&role, user.as_deref(), &caller);
-                let named = user.as_deref().unwrap_or("USER");
-                let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
-                self.require_removal(unbind, missing).await?;
-                format!(
-                    "removed role {role} from {}",
-                    user.as_deref().unwrap_or("all users")
-                )
+                self.remove_role_binding(&role, user.as_deref(), &caller).await?
             }
             LocalCommand::Grant {
                 role,
@@ -97,6 +90,18 @@ impl Access {
         };
         tracing::warn!(target: "rnacos::audit", "local command: {done}");
         Ok([done].into_iter().chain(warning).collect())
+    }
+
+    /// Removes a role from a user, or from all users. Returns the output line; fails if nothing was removed.
+    async fn remove_role_binding(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<String> {
+        let unbind = self.accounts.unbind_role(role, user, caller);
+        let named = user.unwrap_or("USER");
+        let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
+        self.require_removal(unbind, missing).await?;
+        Ok(format!(
+            "removed role {role} from {}",
+            user.unwrap_or("all users")
+        ))
     }
 
     /// Assigns any role, including the administrator role, which the Nacos route rejects.

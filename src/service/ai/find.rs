@@ -73,14 +73,7 @@ impl AiRegistry {
                 found.extend(known.map(|known| summary(StoredKind::McpServer, &known.summary.0)));
             }
             if kinds.contains(&StoredKind::Agent) {
-                let page = PageRequest {
-                    number: 1,
-                    size: usize::MAX,
-                };
-                let agents = self
-                    .agents
-                    .list(namespace, &Pattern::blur(""), visible, page)
-                    .items;
+                let agents = self.visible_agents(namespace, visible);
                 let wanted = agents
                     .iter()
                     .filter(|agent| string_field(agent, "name").is_some_and(is_wanted));
@@ -105,5 +98,16 @@ impl AiRegistry {
         }
         found.sort_by(|one, other| one.name.cmp(&other.name));
         found
+    }
+
+    /// Returns all agents of a namespace that the client may see.
+    fn visible_agents(&self, namespace: &NamespaceId, visible: &VisibilityFilter) -> Vec<Object> {
+        let page = PageRequest {
+            number: 1,
+            size: usize::MAX,
+        };
+        self.agents
+            .list(namespace, &Pattern::blur(""), visible, page)
+            .items
     }
 }

@@ -95,24 +95,7 @@ impl McpServers {
     ) -> Result<(Object, Release)> {
         let (namespace, now_ms, given_id) =
             (&new.namespace, clock::wall_ms(), string_field(&new.server, "id"));
-        let mut known = self.index.find(namespace, name);
-        if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
-            known = self.index.find_by_id(namespace, id);
-            if known.is_some() && caller.routing.proposal.is_some() {
-                return Err(Error::Invalid(
-                    "a proposal cannot rename an MCP server: propose creating a new one and deleting the old one"
-                        .to_owned(),
-                ));
-            }
-            let before = Resource::ai(
-                namespace,
-                Some(known.as_ref().map_or(name, |it| it.summary.name())),
-            );
-            self.store
-                .releases
-                .check_permission(caller, before, Action::Write)?;
-        }
+        let known = self.find_release_target(namespace, name, given_id, how, caller)?;
         let id = match &known {
             Some(known) => known.id().to_owned(),
             None => self.new_id(namespace, name, given_id)?,
@@ -162,6 +145,37 @@ impl McpServers {
         self.store
             .add_publish_step(&mut release, summary_document(key, &summary, expected), caller)?;
         Ok((server, release))
+    }
+
+    /// Finds the existing server that a release changes: by name, or by ID for a rename. A rename also requires the
+    /// write permission for the old name.
+    fn find_release_target(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        given_id: Option<&str>,
+        how: McpReleaseMode,
+        caller: &Caller,
+    ) -> Result<Option<IndexedMcpServer>> {
+        let mut known = self.index.find(namespace, name);
+        if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
+            // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
+            known = self.index.find_by_id(namespace, id);
+            if known.is_some() && caller.routing.proposal.is_some() {
+                return Err(Error::Invalid(
+                    "a proposal cannot rename an MCP server: propose creating a new one and deleting the old one"
+                        .to_owned(),
+                ));
+            }
+            let before = Resource::ai(
+                namespace,
+                Some(known.as_ref().map_or(name, |it| it.summary.name())),
+            );
+            self.store
+                .releases
+                .check_permission(caller, before, Action::Write)?;
+        }
+        Ok(known)
     }
 
     /// Starts a release with the configs of a version whose specification is complete.

@@ -151,15 +151,7 @@ impl AiResources {
         retry_on_conflict(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
             check_based_on_latest(key, &before, new.latest.as_deref())?;
-            let mut after = Resource::clone(&before);
-            if before.revision == 0 {
-                after.owner = caller.user().into();
-            }
-            if let (VersionContent::Prompt(_), Some(description)) = (body, &new.description) {
-                after.description = description.as_str().into();
-            }
-            after.tags = new.tags.clone().unwrap_or(after.tags);
-            after.is_public = new.is_public.unwrap_or(after.is_public);
+            let mut after = with_new_attributes(&before, body, new, caller);
             let (version, has_number) = match body {
                 VersionContent::Prompt(_) => (new.version.clone(), new.version.is_some()),
                 VersionContent::Skill(skill) => {
@@ -396,6 +388,25 @@ impl AiResources {
         known.insert(stored.md5.0, digest.clone());
         Ok(digest)
     }
+}
+
+/// Returns a copy of the resource with the attributes given in `new`. The caller becomes the owner of a new resource.
+fn with_new_attributes(
+    before: &Resource,
+    body: &VersionContent,
+    new: &NewVersion,
+    caller: &Caller,
+) -> Resource {
+    let mut after = Resource::clone(before);
+    if before.revision == 0 {
+        after.owner = caller.user().into();
+    }
+    if let (VersionContent::Prompt(_), Some(description)) = (body, &new.description) {
+        after.description = description.as_str().into();
+    }
+    after.tags = new.tags.clone().unwrap_or(after.tags);
+    after.is_public = new.is_public.unwrap_or(after.is_public);
+    after
 }
 
 /// Rejects a version that is not based on the latest one.

@@ -263,22 +263,13 @@ pub(super) fn build_cluster_view(
             .zip(reports)
             .filter_map(|(member, (_, report))| advice::member_advice(member, report, leads, is_explained)),
     );
-    let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
-    for warning in heard().flat_map(|report| &report.warnings) {
+    let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
+    for warning in heard.flat_map(|report| &report.warnings) {
         if !attention.contains(warning) {
             attention.push(warning.clone());
         }
     }
-    let notices: BTreeSet<&String> = heard().flat_map(|report| &report.notices).collect();
-    let shares: Vec<_> = members
-        .iter()
-        .map(|member| (member.id, &*member.shares))
-        .collect();
-    let notices = notices
-        .into_iter()
-        .cloned()
-        .chain(lost_node_notice(&shares))
-        .collect();
+    let notices = cluster_notices(reports, &members);
     ClusterView {
         cluster: base
             .identity
@@ -292,6 +283,21 @@ pub(super) fn build_cluster_view(
         attention,
         notices,
     }
+}
+
+/// Returns the notices of all members, sorted and deduplicated, followed by the capacity notice for a lost node.
+fn cluster_notices(reports: &MemberReports, members: &[MemberView]) -> Vec<String> {
+    let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
+    let notices: BTreeSet<&String> = heard.flat_map(|report| &report.notices).collect();
+    let shares: Vec<_> = members
+        .iter()
+        .map(|member| (member.id, &*member.shares))
+        .collect();
+    notices
+        .into_iter()
+        .cloned()
+        .chain(lost_node_notice(&shares))
+        .collect()
 }
 
 /// Returns the data divergences reported by the members, deduplicated: one per member, and separately one for a

@@ -423,12 +423,17 @@ async fn execute_plan(
     if failed.is_empty() {
         return Ok(done(&context, &ReleaseResult::default()));
     }
-    Err(Failure::NotDone(format!(
+    Err(write_failure(&failed, all))
+}
+
+/// Returns the error for a plan of `all` writes. `failed` has one line for each write that failed.
+fn write_failure(failed: &[String], all: usize) -> Failure {
+    Failure::NotDone(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
         failed.len(),
         crate::output::format_count(all, "config"),
         failed.join("\n")
-    )))
+    ))
 }
 
 /// Whether a namespace exists.

@@ -294,38 +294,13 @@ impl Directory {
             DirectoryEdit::DeleteUser(user) => self.delete_user(user),
             DirectoryEdit::Bind { role, user } => self.bind_role(role, user),
             DirectoryEdit::Unbind { role, user } => self.unbind_role(role, user),
-            DirectoryEdit::DeleteRole(role) => {
-                self.ensure_administrator_remains(role, |_| false)?;
-                let users = self
-                    .users_with_role(role)
-                    .map(|user| binding_change(role, user, false));
-                let permissions = self.role_permissions(role);
-                Ok(users
-                    .chain(
-                        permissions
-                            .map(|(resource, actions)| permission_change(role, resource, actions, false)),
-                    )
-                    .collect())
-            }
+            DirectoryEdit::DeleteRole(role) => self.delete_role(role),
             DirectoryEdit::Grant {
                 role,
                 resource,
                 actions,
                 is_mapped,
-            } => {
-                if !is_mapped && self.users_with_role(role).next().is_none() {
-                    return Err(DirectoryError::NoRole);
-                }
-                if self.permissions().count() >= ENTRIES_MAX {
-                    return Err(DirectoryError::TooMany);
-                }
-                Ok(vec![permission_change(
-                    role,
-                    &normalize_pattern(resource),
-                    *actions,
-                    true,
-                )])
-            }
+            } => self.grant_permission(role, resource, *actions, *is_mapped),
             DirectoryEdit::Revoke {
                 role,
                 resource,
@@ -357,6 +332,40 @@ impl Directory {
             DirectoryEdit::Link { user, account } => self.link_external_account(user, account, index),
             DirectoryEdit::LockUser { user, locked } => self.lock_user(user, *locked, index),
         }
+    }
+
+    /// Removes all bindings and permissions of a role.
+    fn delete_role(&self, role: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        self.ensure_administrator_remains(role, |_| false)?;
+        let users = self
+            .users_with_role(role)
+            .map(|user| binding_change(role, user, false));
+        let permissions = self.role_permissions(role);
+        Ok(users
+            .chain(permissions.map(|(resource, actions)| permission_change(role, resource, actions, false)))
+            .collect())
+    }
+
+    /// Grants a permission to a role. The role must have a user, unless external groups are mapped to it.
+    fn grant_permission(
+        &self,
+        role: &str,
+        resource: &str,
+        actions: Actions,
+        is_mapped: bool,
+    ) -> Result<Vec<DirectoryChange>, DirectoryError> {
+        if !is_mapped && self.users_with_role(role).next().is_none() {
+            return Err(DirectoryError::NoRole);
+        }
+        if self.permissions().count() >= ENTRIES_MAX {
+            return Err(DirectoryError::TooMany);
+        }
+        Ok(vec![permission_change(
+            role,
+            &normalize_pattern(resource),
+            actions,
+            true,
+        )])
     }
 
     fn unbind_role(&self, role: &str, user: &str) -> Result<Vec<DirectoryChange>, DirectoryError> {

@@ -274,23 +274,7 @@ impl RemoteCopy {
         if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
             plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
-        // An edit replaces the previous edit, which is known only from a list. So a newly synced instance is edited
-        // only if it might receive traffic.
-        let is_held = sides
-            .here
-            .copies
-            .get(endpoint)
-            .is_some_and(|copy| !copy.instance.enabled);
-        let might_be_served = self.listed.is_none() && is_overridden && !here.enabled && !is_held;
-        let is_edit = match (&there, attempt) {
-            (None, Some(_)) => sides.rules.keeps_edits && might_be_served,
-            (Some(_), Some(WriteAttempt::First)) => {
-                sides.rules.keeps_edits && (is_overridden || self.link.is_edited)
-            }
-            (Some(_), Some(WriteAttempt::Again)) => true,
-            (_, None) => false,
-        };
-        if is_edit {
+        if self.needs_remote_edit(sides, endpoint, &here, there.is_some(), attempt) {
             self.link.is_edited = true;
             plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
@@ -300,6 +284,34 @@ impl RemoteCopy {
             plan.add_remote_write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
         }
         self.listed = there.or(self.listed.take());
+    }
+
+    /// Whether the remote instance must also be edited. `is_listed` says whether the remote registry lists it.
+    fn needs_remote_edit(
+        &self,
+        sides: ServiceSyncSnapshot<'_>,
+        endpoint: &Endpoint,
+        here: &Instance,
+        is_listed: bool,
+        attempt: Option<WriteAttempt>,
+    ) -> bool {
+        let is_overridden = sides.here.overrides.contains_key(endpoint);
+        // An edit replaces the previous edit, which is known only from a list. So a newly synced instance is edited
+        // only if it might receive traffic.
+        let is_held = sides
+            .here
+            .copies
+            .get(endpoint)
+            .is_some_and(|copy| !copy.instance.enabled);
+        let might_be_served = self.listed.is_none() && is_overridden && !here.enabled && !is_held;
+        match (is_listed, attempt) {
+            (false, Some(_)) => sides.rules.keeps_edits && might_be_served,
+            (true, Some(WriteAttempt::First)) => {
+                sides.rules.keeps_edits && (is_overridden || self.link.is_edited)
+            }
+            (true, Some(WriteAttempt::Again)) => true,
+            (_, None) => false,
+        }
     }
 
     /// Removes the synced instance from the remote registry. Returns whether the instance must still be tracked.

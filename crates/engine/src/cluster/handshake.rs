@@ -2,7 +2,7 @@
 //! frames. The called node is the server.
 //!
 //! ```text
-//! caller                                             door
+//! caller                                            server
 //!   |  POST /rnacos.cluster.Peer/Handshake            |
 //!   |------------------------------------------------>|  no token and not this machine: refused, number 1
 //!   |                          challenge: 32 bytes    |
@@ -10,7 +10,7 @@
 //!   |  hello: caller's proof, Hello                   |
 //!   |------------------------------------------------>|  proof checked over the bytes,
 //!   |                                                 |  only then is Hello parsed
-//!   |                     answer: door's proof, Answer|
+//!   |                   answer: server's proof, Answer|
 //!   |<------------------------------------------------|  the caller checks the proof before it parses
 //! ```
 //!

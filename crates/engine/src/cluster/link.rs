@@ -2,9 +2,9 @@
 //! own links: one carries service registry records, the other forwarded client requests.
 //!
 //! ```text
-//!   node 1 (the lower id connects)                                      node 2 (Door: accepts connections of members)
-//!   LinkService <-- opened, received, closed -- Links ==== HTTP/2 ==== Door -- Links --> LinkService
-//!                          Link::send -> queue --^                              ^-- queue <- Link::send
+//!   node 1 (the lower id connects)                                      node 2 (accepts connections of members)
+//!   LinkService <-- opened, received, closed -- Links ==== HTTP/2 ==== PeerServer -- Links --> LinkService
+//!                          Link::send -> queue --^                                    ^-- queue <- Link::send
 //! ```
 //!
 //! In each pair of members, the one with the lower ID opens a connection for each kind, and retries at least once per

@@ -13,6 +13,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
+use h2::server::SendResponse;
 use tokio::sync::watch;
 use tokio::time::{Sleep, sleep_until};
 use tracing::debug;
@@ -212,20 +213,7 @@ impl ConnectionTask {
                     drop(tasks);
                 }));
             }
-            Err(exchange) if self.reserved => {
-                if std::mem::take(&mut self.beyond_limit) {
-                    self.server.reject_over_limit(self.line.remote);
-                }
-                let is_stopping = self.server.clients.has_begun();
-                reject(
-                    exchange.1,
-                    if is_stopping {
-                        SERVER_STOPPING_STATUS
-                    } else {
-                        TOO_MANY_CONNECTIONS
-                    },
-                );
-            }
+            Err(exchange) if self.reserved => self.reject_on_reserved_connection(exchange.1),
             Err(exchange) if self.kept_out && !self.is_peer => {
                 reject(exchange.1, TLS_REQUIRED);
                 if !self.draining {
@@ -258,6 +246,22 @@ impl ConnectionTask {
                 }
             }
         }
+    }
+
+    /// Rejects a client request on a connection that is reserved for peers.
+    fn reject_on_reserved_connection(&mut self, respond: SendResponse<Bytes>) {
+        if std::mem::take(&mut self.beyond_limit) {
+            self.server.reject_over_limit(self.line.remote);
+        }
+        let is_stopping = self.server.clients.has_begun();
+        reject(
+            respond,
+            if is_stopping {
+                SERVER_STOPPING_STATUS
+            } else {
+                TOO_MANY_CONNECTIONS
+            },
+        );
     }
 
     /// Returns whether the connection may stay open after its deadline: it belongs to a registered client or a peer, or

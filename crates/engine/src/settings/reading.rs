@@ -113,12 +113,7 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
         );
     }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
-    let own = sources.value("RNACOS_RAFT_NODE_ADDR");
-    let everywhere = match own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0)) {
-        Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
-        _ => IpAddr::from([0, 0, 0, 0]),
-    };
-    let host = sources.take("RNACOS_SDK_HOST", value::ip, || everywhere);
+    let host = sdk_host(sources);
     let default = if http_port == 0 {
         None
     } else {
@@ -158,6 +153,16 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
         http_tls_required,
         tls_client_authorities: authorities.map(PathBuf::from),
     }
+}
+
+/// The address to listen on. The default is all interfaces: IPv6 if the node address is an IPv6 address, else IPv4.
+fn sdk_host(sources: &mut Sources) -> IpAddr {
+    let own = sources.value("RNACOS_RAFT_NODE_ADDR");
+    let everywhere = match own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0)) {
+        Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+        _ => IpAddr::from([0, 0, 0, 0]),
+    };
+    sources.take("RNACOS_SDK_HOST", value::ip, || everywhere)
 }
 
 /// Certificate chain and key, which must be set together.

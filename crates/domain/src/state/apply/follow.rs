@@ -5,7 +5,8 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::{ApplyError, PendingChanges};
-use crate::follow::{RegistryId, SyncEdit, SyncEditRejection, SyncKey, SyncRecord, SyncTask};
+use crate::follow::{Registered, RegistryId, SyncEdit, SyncEditRejection, SyncKey, SyncRecord, SyncTask};
+use crate::model::{Endpoint, ServiceKey};
 use crate::naming::ReplicatedNamingValue;
 use crate::state::Feature;
 use crate::state::State;
@@ -58,22 +59,7 @@ impl State {
             }
             SyncEdit::Report(report) => return put_task(pending, &task, &report),
             SyncEdit::Note(notes) => return put_sync_records(pending, notes),
-            SyncEdit::Copy(copies) => {
-                for (service, endpoint, set) in copies {
-                    let key = naming::endpoint_key(&service, &endpoint);
-                    pending.write(
-                        rows::SYNCED_INSTANCES,
-                        key,
-                        set.as_ref().map(naming::encode_instance),
-                    )?;
-                    let copy = ReplicatedNamingValue::Copy {
-                        service,
-                        endpoint,
-                        set,
-                    };
-                    pending.emit_naming_event(copy, index);
-                }
-            }
+            SyncEdit::Copy(copies) => put_synced_instances(pending, copies, index)?,
             SyncEdit::End => {
                 // Since level 5, the sync records outlive the task and serve as the sync base.
                 let notes =
@@ -89,6 +75,29 @@ impl State {
         }
         Ok(Outcome::FollowDone)
     }
+}
+
+/// Stores or removes synced instances, and emits a naming event for each.
+fn put_synced_instances(
+    pending: &mut PendingChanges,
+    copies: Vec<(ServiceKey, Endpoint, Option<Registered>)>,
+    index: Index,
+) -> Result<(), ApplyError> {
+    for (service, endpoint, set) in copies {
+        let key = naming::endpoint_key(&service, &endpoint);
+        pending.write(
+            rows::SYNCED_INSTANCES,
+            key,
+            set.as_ref().map(naming::encode_instance),
+        )?;
+        let copy = ReplicatedNamingValue::Copy {
+            service,
+            endpoint,
+            set,
+        };
+        pending.emit_naming_event(copy, index);
+    }
+    Ok(())
 }
 
 fn put_sync_records(
