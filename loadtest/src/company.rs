@@ -60,7 +60,7 @@ pub struct WorkdayResults {
 /// Results of a phase.
 #[derive(Debug, Clone, Serialize)]
 pub struct Phase {
-    /// `arrive`, `idle`, `change` or `lose a node`.
+    /// Name of the load test phase: `arrive`, `idle`, `change` or `lose a node`.
     pub name: &'static str,
     /// Duration in seconds.
     pub seconds: f64,

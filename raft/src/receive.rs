@@ -219,7 +219,8 @@ impl Core {
         true
     }
 
-    /// Returns whether the log, or the state before it, includes everything in the snapshot.
+    /// Returns whether the last entry of the snapshot is already committed or in the local log. False while a snapshot
+    /// is being installed.
     fn log_covers_snapshot(&self, meta: &SnapshotMeta) -> bool {
         if self.is_installing() {
             return false;

@@ -228,7 +228,7 @@ pub enum OpenError {
     WrongStage {
         /// The data directory.
         folder: PathBuf,
-        /// The current stage.
+        /// The current initialization stage of the data directory.
         found: &'static str,
         /// The required stage.
         needed: &'static str,

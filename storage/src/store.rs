@@ -551,7 +551,8 @@ impl Store {
         }
     }
 
-    /// Waits until this write buffer can be written as a run. Returns false if the thread must stop first.
+    /// Waits until there is enough disk space to flush this write buffer to a sorted run. Returns false if the thread
+    /// must stop first.
     fn wait_for_disk_space(&self, gather: &WriteBuffer) -> bool {
         let bytes = gather.bytes() as u64;
         loop {

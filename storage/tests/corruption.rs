@@ -282,7 +282,8 @@ fn scanner_detects_every_journal_bit_flip() {
         if scan.bad.is_some() {
             continue;
         }
-        // Only a sequence number that keeps the order may pass; it changes no key and no value.
+        // A bit flip may go undetected only in a sequence number, and only if the order is preserved. Keys and values
+        // are unchanged.
         assert_eq!(found, expected, "bit {bit} changed what is read");
         let order: (Option<u64>, Option<u64>) = (scan.sequences.map(|s| s.0), scan.sequences.map(|s| s.1));
         assert!(order.0 < order.1);

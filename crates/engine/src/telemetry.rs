@@ -20,7 +20,7 @@ use crate::settings::LogFormat;
 /// Maximum number of lines in the queue. Additional lines are dropped and counted.
 const QUEUE_LINES_MAX: usize = 8_192;
 /// Maximum number of modules whose level is changed while the server runs.
-const LEVELS_MAX: usize = 256;
+const LOG_LEVEL_OVERRIDES_MAX: usize = 256;
 /// How long [`Guard`] waits for the remaining lines at process exit.
 const FLUSH_WAIT: Duration = Duration::from_millis(500);
 
@@ -133,9 +133,9 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     for module in modules {
         changed.insert((*module).to_owned(), level.clone());
     }
-    if changed.len() > LEVELS_MAX {
+    if changed.len() > LOG_LEVEL_OVERRIDES_MAX {
         return Err(format!(
-            "cannot override the log level of more than {LEVELS_MAX} modules"
+            "cannot override the log level of more than {LOG_LEVEL_OVERRIDES_MAX} modules"
         ));
     }
     let set = changed.iter().map(|(module, level)| format!("{module}={level}"));

@@ -103,7 +103,7 @@ fn version(call: Call<'_>) -> Result<HandlerOutput> {
             .ai
             .resources
             .skill_files(&key, &stored.version)?
-            .to_card_json();
+            .to_skill_card_json();
         card["namespaceId"] = key.namespace.as_public_str().into();
         card["version"] = (&*stored.version).into();
         Ok(card)

@@ -405,7 +405,9 @@ pub(crate) fn is_permanent_error(error: &DialError) -> bool {
     match error {
         DialError::TokenNeeded { .. } | DialError::Tls { .. } => true,
         DialError::Handshake { source, .. } => match source {
-            HandshakeError::Refused(HandshakeRejection::NotFormed { .. }) | HandshakeError::NoDoor => false,
+            HandshakeError::Refused(HandshakeRejection::NotFormed { .. }) | HandshakeError::NoAcceptor => {
+                false
+            }
             HandshakeError::Refused(_) | HandshakeError::Unproved => true,
         },
         _ => false,

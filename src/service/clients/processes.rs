@@ -79,7 +79,7 @@ pub fn group_into_processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Cli
     found
 }
 
-/// Groups connections for a list, in which each process must appear exactly once.
+/// Groups connections by client process, so that each process is listed exactly once.
 pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec<ClientProcess> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for one in group_into_processes(connections) {

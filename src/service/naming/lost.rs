@@ -72,7 +72,7 @@ pub struct ServiceLoss {
 
 /// The list of lost services, without locking or I/O.
 #[derive(Debug, Default)]
-struct LostList {
+struct LostServiceList {
     /// Total number of services ever added.
     added: u64,
     /// The services by number, so that the oldest is the first.
@@ -82,7 +82,7 @@ struct LostList {
     ended: VecDeque<ServiceLoss>,
 }
 
-impl LostList {
+impl LostServiceList {
     fn add(&mut self, service: ServiceKey, last: Endpoint, now_ms: i64) {
         self.remove(&service);
         let is_old = |lost: &LostService| lost.at_ms <= now_ms - RETENTION_MS;
@@ -155,7 +155,7 @@ impl LostList {
 /// The lost services known to this node.
 #[derive(Debug, Default)]
 pub struct LostServices {
-    list: Mutex<LostList>,
+    list: Mutex<LostServiceList>,
     /// Wakes the task that counts subscribers.
     changed: Notify,
 }
@@ -223,7 +223,7 @@ impl LostServices {
             .resolve_loss(service, clock::wall_ms(), LossResolution::Dismissed);
     }
 
-    fn lock(&self) -> MutexGuard<'_, LostList> {
+    fn lock(&self) -> MutexGuard<'_, LostServiceList> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -276,7 +276,7 @@ mod tests {
         Endpoint::new("10.0.0.1", 80, "DEFAULT")
     }
 
-    fn names(list: &LostList, now_ms: i64) -> Vec<String> {
+    fn names(list: &LostServiceList, now_ms: i64) -> Vec<String> {
         list.unrecovered_services(now_ms)
             .map(|lost| lost.service.name().to_owned())
             .collect()
@@ -284,7 +284,7 @@ mod tests {
 
     #[test]
     fn lost_service_is_shown_until_recovery_or_one_day() {
-        let mut list = LostList::default();
+        let mut list = LostServiceList::default();
         list.add(service("a"), last_endpoint(), 0);
         assert_eq!(
             names(&list, RECONNECT_GRACE_MS - 1),
@@ -304,7 +304,7 @@ mod tests {
 
     #[test]
     fn ended_losses_are_kept_for_one_day() {
-        let mut list = LostList::default();
+        let mut list = LostServiceList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last_endpoint(), at_ms);
         }
@@ -328,7 +328,7 @@ mod tests {
 
     #[test]
     fn list_is_bounded() {
-        let mut list = LostList::default();
+        let mut list = LostServiceList::default();
         for number in 0..SERVICES_MAX + 2 {
             list.add(service(&number.to_string()), last_endpoint(), 0);
         }
@@ -344,11 +344,11 @@ mod tests {
 
     #[test]
     fn subscribers_are_counted_once_for_each_loss() {
-        let mut list = LostList::default();
+        let mut list = LostServiceList::default();
         list.add(service("a"), last_endpoint(), 0);
         list.set_details(&service("a"), 12, Vec::new());
         list.set_details(&service("gone"), 1, Vec::new());
-        let counts = |list: &LostList| -> Vec<_> {
+        let counts = |list: &LostServiceList| -> Vec<_> {
             let shown = list.unrecovered_services(RECONNECT_GRACE_MS);
             shown.map(|lost| lost.subscribers).collect()
         };

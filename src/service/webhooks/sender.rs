@@ -40,7 +40,7 @@ pub struct ReceiverResponse {
     pub status: Option<u16>,
     /// The beginning of the response body.
     pub answer: String,
-    /// Why the message counts as not accepted. Contains the host of the receiver, never its full URL.
+    /// Why the delivery failed. Contains the host of the receiver, never its full URL.
     pub error: String,
     /// The retry delay that the receiver requested.
     #[serde(skip)]

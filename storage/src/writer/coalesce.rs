@@ -116,7 +116,7 @@ impl CoalescedWrites {
         self.last = match self.entries.back() {
             Some(entry) => entry_position(entry),
             None if stays == self.base.id.index => self.base,
-            // The new entries are all removed, so the last remaining entry is in the durable log.
+            // No buffered entry remains after truncation, so read the last entry from the WAL.
             None => match state.wal.entry(stays)? {
                 Some(entry) => entry_position(&entry),
                 None => panic!("entry {stays} is not in the log, which is being truncated after it"),

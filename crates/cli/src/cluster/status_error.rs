@@ -64,7 +64,7 @@ impl StatusErrorKind {
             DialError::Handshake { source, .. } => match source {
                 HandshakeError::Refused(refused) => StatusErrorKind::from_rejection(refused),
                 HandshakeError::Unproved => StatusErrorKind::Token,
-                HandshakeError::NoDoor => StatusErrorKind::Silent,
+                HandshakeError::NoAcceptor => StatusErrorKind::Silent,
             },
             _ => StatusErrorKind::Silent,
         }

@@ -401,7 +401,7 @@ impl Skill {
     }
 
     /// Serializes the skill in the format that [`Skill::from_card`] reads. The content of binary files is omitted.
-    pub fn to_card_json(&self) -> Value {
+    pub fn to_skill_card_json(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != SKILL_MD_FILE_NAME);
         let resource = others.map(|(path, file)| {
             let (dir, name) = path.split_once('/').unwrap_or(("", path));

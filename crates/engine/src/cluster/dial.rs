@@ -124,7 +124,7 @@ pub enum DialError {
         "{address}: the server closed the connection, or does not support the peer protocol (is it the gRPC port, \
          HTTP port + 1000?)"
     )]
-    NoDoor {
+    NoAcceptor {
         /// The configured address.
         address: String,
         /// The HTTP/2 error.
@@ -199,7 +199,7 @@ async fn try_dial(
             known.record_failure(address, false)
         }
         // In TLS 1.3 a certificate is rejected after the handshake, and the corresponding alert may be lost.
-        DialError::NoDoor { .. } => known.record_failure(address, true),
+        DialError::NoAcceptor { .. } => known.record_failure(address, true),
         DialError::Tls { .. } | DialError::CertificateRefused { .. } | DialError::Handshake { .. } => {
             known.record_tls(address);
             true
@@ -272,7 +272,7 @@ async fn dial_and_authenticate(
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
     let stream = connect(address, credentials).await?;
-    let no_door = |source| DialError::NoDoor {
+    let no_door = |source| DialError::NoAcceptor {
         address: address.to_owned(),
         source,
     };
@@ -314,7 +314,7 @@ async fn dial_and_authenticate(
         None => shake.await,
     };
     let (send, version, identity) = result.map_err(|error| match error.into_dial_error(address) {
-        DialError::NoDoor { address, source } if tls.is_some() => {
+        DialError::NoAcceptor { address, source } if tls.is_some() => {
             classify_certificate_rejection(address, source)
         }
         other => other,
@@ -340,7 +340,7 @@ fn classify_certificate_rejection(address: String, source: h2::Error) -> DialErr
             address,
             source: io::Error::new(error.kind(), error.to_string()),
         },
-        _ => DialError::NoDoor { address, source },
+        _ => DialError::NoAcceptor { address, source },
     }
 }
 
@@ -400,11 +400,11 @@ impl ClientHandshakeError {
     fn into_dial_error(self, address: &str) -> DialError {
         match self {
             ClientHandshakeError::Handshake(source) => handshake_error(address, source),
-            ClientHandshakeError::Stream(StreamError::Http(source)) => DialError::NoDoor {
+            ClientHandshakeError::Stream(StreamError::Http(source)) => DialError::NoAcceptor {
                 address: address.to_owned(),
                 source,
             },
-            ClientHandshakeError::Stream(_) => handshake_error(address, HandshakeError::NoDoor),
+            ClientHandshakeError::Stream(_) => handshake_error(address, HandshakeError::NoAcceptor),
         }
     }
 }
@@ -437,7 +437,7 @@ async fn run_client_handshake(
     let (send, response, mut stream) = open_stream(send, HANDSHAKE_PATH).await?;
     let response = response.await?;
     if !is_peer_response(response.status(), response.headers()) {
-        return Err(ClientHandshakeError::Handshake(HandshakeError::NoDoor));
+        return Err(ClientHandshakeError::Handshake(HandshakeError::NoAcceptor));
     }
     let mut body = response.into_body();
     let mut buffer = BytesMut::new();
@@ -446,7 +446,7 @@ async fn run_client_handshake(
         Frame::Refused(refused) => {
             return Err(ClientHandshakeError::Handshake(HandshakeError::Refused(refused)));
         }
-        _ => return Err(ClientHandshakeError::Handshake(HandshakeError::NoDoor)),
+        _ => return Err(ClientHandshakeError::Handshake(HandshakeError::NoAcceptor)),
     };
     let Credentials { kind, identity, .. } = credentials;
     let (hello, caller) = ClientHandshake::respond(token, challenge, *kind, identity, target);

@@ -292,7 +292,7 @@ pub enum HandshakeError {
     #[error(
         "the remote server does not support the peer protocol (is it the gRPC port of a node, HTTP port + 1000?)"
     )]
-    NoDoor,
+    NoAcceptor,
 }
 
 impl ClientHandshake {
@@ -335,7 +335,7 @@ impl ClientHandshake {
         let (proof, answer) = match frame {
             Frame::Answer(proof, answer) => (proof, answer),
             Frame::Refused(refused) => return Err(HandshakeError::Refused(refused)),
-            Frame::Challenge(_) | Frame::Hello(..) => return Err(HandshakeError::NoDoor),
+            Frame::Challenge(_) | Frame::Hello(..) => return Err(HandshakeError::NoAcceptor),
         };
         if !self
             .token
@@ -343,8 +343,8 @@ impl ClientHandshake {
         {
             return Err(HandshakeError::Unproved);
         }
-        let answer = pb::Answer::decode(answer.as_ref()).map_err(|_| HandshakeError::NoDoor)?;
-        let welcome = match answer.body.ok_or(HandshakeError::NoDoor)? {
+        let answer = pb::Answer::decode(answer.as_ref()).map_err(|_| HandshakeError::NoAcceptor)?;
+        let welcome = match answer.body.ok_or(HandshakeError::NoAcceptor)? {
             pb::answer::Body::Welcome(welcome) => welcome,
             pb::answer::Body::Refused(refused) => {
                 return Err(HandshakeError::Refused(HandshakeRejection::from_proto(
@@ -357,7 +357,7 @@ impl ClientHandshake {
         let server = welcome
             .door
             .and_then(Identity::from_proto)
-            .ok_or(HandshakeError::NoDoor)?;
+            .ok_or(HandshakeError::NoAcceptor)?;
         self.check_server_identity(&server)
             .map_err(HandshakeError::Refused)?;
         Ok((welcome.version, server))

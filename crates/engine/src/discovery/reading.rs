@@ -17,7 +17,7 @@ use domain::seeded::{self, Bug};
 
 /// How long [`Bug::EmptyAtOnce`] returns no instances, in milliseconds. This is longer than it takes to load them from
 /// other nodes.
-const INJECTED_EMPTY_PERIOD_MS: u64 = 3_000;
+const INJECTED_EMPTY_INSTANCE_LIST_MS: u64 = 3_000;
 
 impl DiscoveryState {
     /// Returns the cached response or the job to render it, with the logical timestamp of the state that it reflects.
@@ -29,12 +29,13 @@ impl DiscoveryState {
         form: ResponseFormat,
     ) -> (Stamp, ResponseLookup) {
         let state = self.registry.service_stamps(service).map(|(content, _)| content);
-        let found =
-            if seeded::is_enabled(Bug::EmptyAtOnce) && now_ms < CLOCK_START_MS + INJECTED_EMPTY_PERIOD_MS {
-                ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
-            } else {
-                self.answers.find(&self.registry, now_ms, service, filter, form)
-            };
+        let found = if seeded::is_enabled(Bug::EmptyAtOnce)
+            && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS
+        {
+            ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
+        } else {
+            self.answers.find(&self.registry, now_ms, service, filter, form)
+        };
         (state.unwrap_or_default(), found)
     }
 }

@@ -49,7 +49,7 @@ fn skill_round_trips_through_zip() {
         ]
     );
     assert_eq!(files["pdf-forms/SKILL.md"].content, SAMPLE_SKILL_MD.as_bytes());
-    let card = skill.to_card_json();
+    let card = skill.to_skill_card_json();
     assert_eq!(card["resource"]["references::guide.md"]["content"], "guide");
     let card = card.as_object().expect("an object");
     assert_eq!(Skill::from_card(card).expect("a skill").files.len(), 3);

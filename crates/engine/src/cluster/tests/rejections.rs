@@ -206,7 +206,7 @@ async fn non_peer_port_is_reported() {
         matches!(
             error,
             DialError::Handshake {
-                source: HandshakeError::NoDoor,
+                source: HandshakeError::NoAcceptor,
                 ..
             }
         ),
