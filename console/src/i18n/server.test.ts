@@ -86,7 +86,7 @@ test('every translation has a message, or is a part of one', () => {
 
 test('values stay, and those that are messages are translated too', () => {
   expect(inOwnWords("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
-  expect(inOwnWords('node 2: the certificate CN=a in /a b.pem has ended (2026-01-02 03:04:05 UTC): renew it; the new files are read without a restart')).toBe(
+  expect(inOwnWords('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew it; the new files are loaded without a restart')).toBe(
     '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
   );
   expect(inOwnWords('Code: 403, Message: token expired!.')).toBe('登录已过期');
@@ -95,9 +95,9 @@ test('values stay, and those that are messages are translated too', () => {
 
 test('syntax errors of the server are Chinese in all their parts', () => {
   const told = (why: string) => inOwnWords(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
-  expect(told('a value is expected here, not the end of the text')).toBe('此处应为值，而不是文本结尾');
-  expect(told('`,` or `]` is expected here, not a key')).toBe('此处应为 “,” 或 “]”，而不是键');
-  expect(told('the document has ended, but a mapping follows')).toBe('文档已结束，但后面还有映射');
+  expect(told('expected a value, found the end of the content')).toBe('此处应为值，而不是文本结尾');
+  expect(told('expected `,` or `]`, found a key')).toBe('此处应为 “,” 或 “]”，而不是键');
+  expect(told('expected the end of the document, found a mapping')).toBe('文档已结束，但后面还有映射');
 });
 
 test('syntax errors that the browser finds are told in Chinese', () => {

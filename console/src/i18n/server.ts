@@ -7,18 +7,18 @@ import { tidy } from '../lib/format';
 const say = (text: string): string => text;
 
 const WORDS: [RegExp, string][] = [
-  [/password is one of those that are tried first/, say('This password is too common.')],
+  [/password is too common/, say('This password is too common.')],
   [/^user '(?<name>.*)' already exist/, say('The user “{{name}}” exists already.')],
   [/^user '(?<name>.*)' not found/, say('There is no user “{{name}}”.')],
   [/^role (?<name>.*) not found/, say('There is no role “{{name}}”.')],
   [/^namespaceId \[(?<name>.*)\] already exist/, say('A namespace with the ID “{{name}}” exists already.')],
   [/^specified service (?<name>.*) already exists/, say('The service “{{name}}” exists already.')],
-  [/^the present password is wrong$/, say('The current password is wrong.')],
+  [/^the current password is incorrect$/, say('The current password is wrong.')],
   [/^user not found!$/, say('no login')],
   [/^authorization failed!$/, say('no permission')],
   [/^token (expired|invalid)!$/, say('login expired')],
   [/^too many failed logins/, say('Too many failed logins. Try again in a minute.')],
-  [/^the set-up code is missing or wrong/, say('This set-up code is wrong. Copy the one from the log of a node.')],
+  [/^the setup code .*is missing or wrong/, say('This set-up code is wrong. Copy the one from the log of a node.')],
   [/^Failed to parse data/, say('This file is no zip file, or it is damaged. Choose an export of Nacos, r-nacos or rnacos.')],
   [/^Imported file data is empty/, say('There are no configs in this file. Choose an export of Nacos, r-nacos or rnacos.')],
   [/^Imported metadata is invalid: (?<reason>.*)/s, say('The list of configs in this zip file cannot be used: {{reason}}')],

@@ -69,7 +69,7 @@ export function ahead(ms: number, language: string, now = new Date()): string {
 export const tidy = (said: string): string =>
   said
     .replace(/`([^`]+|`)`/g, '“$1”')
-    .replace(/(?<=expected here, not |而不是 )[-.:,[\]{}]+$/, '“$&”')
+    .replace(/(?<=, found |而不是 )[-.:,[\]{}]+$/, '“$&”')
     .replace(/^[a-z](?=[a-z]*,? )(?<!^r(?=nacos))/, first => first.toUpperCase());
 
 /** The same as a whole sentence, so that another one can follow. */

@@ -50,7 +50,7 @@ export const ITEM_KINDS = ['config', 'variant', 'namespace', 'service', 'instanc
 export type ItemKind = (typeof ITEM_KINDS)[number];
 
 /** The server begins the name of an item with its kind. */
-const kindOf = (what: string): ItemKind => ITEM_KINDS.find(kind => new RegExp(`^(a )?${kind}s? `).test(what)) ?? 'other';
+const kindOf = (what: string): ItemKind => ITEM_KINDS.find(kind => new RegExp(`^(a )?${kind === 'variant' ? '(variant|gray version)' : kind}s? `).test(what)) ?? 'other';
 
 /** Rows by their kind, and within it by reason, so that a reason is read once. */
 export function byKind(rows: Row[]): { kind: ItemKind; count: number; reasons: [why: string, items: string[]][] }[] {

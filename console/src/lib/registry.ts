@@ -4,7 +4,7 @@
 export type About = 'address' | 'login' | 'form';
 
 /** Nothing was reached, or no registry answers there. */
-const ADDRESS = /is not a URL such as|no server answers at|must not be contacted|trusts no authority|no answer|answer was broken off|answer has more than|that server cannot do this|the server answered 404|address is longer|parameter 'url'/;
+const ADDRESS = /is not a URL such as|no server answers at|must not be contacted|trusts no authority|no answer|answer was broken off|answer has more than|that server cannot do this|the server answered 404|URL is longer|parameter 'url'/;
 /** The registry has answered, and wants another login. */
 const LOGIN = /the login of .* failed|it gives no backup|user not found|unknown user|password|token|log ?in|authori[sz]|forbidden|denied|permission|answered 40[13]/i;
 
@@ -15,7 +15,7 @@ export function aboutOf(said: string): About {
 }
 
 /** The reason alone, without what comes before it on the way from the other registry. */
-export const plainOf = (said: string): string => said.replace(/^the followed registry: /, '').replace(/^.*?Code: \d+, Message: (.*?)[.]?$/s, '$1');
+export const plainOf = (said: string): string => said.replace(/^remote registry: /, '').replace(/^.*?Code: \d+, Message: (.*?)[.]?$/s, '$1');
 
 /** Ids that somebody has typed, as the server wants them. */
 export const idsOf = (typed: string): string =>

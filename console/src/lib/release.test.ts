@@ -54,7 +54,7 @@ test('what the server adds to a reason is told from the words of the author', ()
 });
 
 test('a message of the server becomes a sentence, and a name keeps its letters', () => {
-  expect(sentence('no valid YAML: `]` is expected here, not :')).toBe('No valid YAML: “]” is expected here, not “:”.');
+  expect(sentence('no valid YAML: expected `]`, found :')).toBe('No valid YAML: expected “]”, found “:”.');
   expect(sentence('shop/app.yaml: too large')).toBe('shop/app.yaml: too large.');
   expect(sentence('内容过大')).toBe('内容过大。');
 });

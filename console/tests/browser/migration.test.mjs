@@ -115,7 +115,7 @@ test('another registry is followed, and the page names who still uses it', async
 test('what following has found wrong is named, and finishing asks again', async () => {
   const { page, wrong } = await visit(at, 'migration/import');
   const removing = { waiting: 0, unconfirmed: 0 };
-  const difference = { service: 'service prod/DEFAULT_GROUP/order', kind: 'difference', who: '10.0.0.7:80:DEFAULT is served only there' };
+  const difference = { service: 'service prod/DEFAULT_GROUP/order', kind: 'difference', who: '10.0.0.7:80:DEFAULT is served only by the remote registry' };
   const status = {
     ...{ url: 'http://main:8848', user: '', phase: 'running', decides: 'theirs', namespaces: ['prod'], isReadOnly: true, lagMs: 7_000, isStale: false },
     ...{ configs: 1, copiesHere: 0, copiesThere: 0, registeredThere: 1, registeredHere: 0, configRemovals: removing, instanceRemovals: removing },
@@ -128,7 +128,7 @@ test('what following has found wrong is named, and finishing asks again', async 
   });
   await go(page, 'migration/following');
   await page.getByText('Copying has stood still for 7 s.').waitFor();
-  await page.getByRole('alert').getByText('is served only there').waitFor();
+  await page.getByRole('alert').getByText('is served only by the remote registry').waitFor();
   await isAccessible(page);
   await shoot(page, 'following-differs');
   await page.getByRole('button', { name: 'Finish…' }).click();

@@ -14,7 +14,7 @@ import { PlannedWrites } from './plan';
 import { FOLLOW } from './status';
 
 /** What the server says if another cluster follows the registry. */
-const TAKEN = /follows that registry already/;
+const TAKEN = /is already syncing with that registry/;
 
 /** With `now`, the same registry is followed in another way. */
 export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
