@@ -25,7 +25,7 @@ const PICTURES = {
     async page => {
       await change(page);
       await page.getByRole('button', { name: /^Review and/ }).click();
-      await page.getByText('Your draft, can be edited here').waitFor();
+      await page.getByText('Your draft (editable)').waitFor();
       return () => page.getByRole('button', { name: 'Discard draft' }).click();
     },
   ],
@@ -33,9 +33,9 @@ const PICTURES = {
     `config/${config}`,
     async page => {
       await change(page);
-      await page.getByRole('button', { name: 'Try it on one client first' }).click();
-      await page.getByText(/^1 of \d+ clients have it\.$/).waitFor();
-      return () => page.getByRole('button', { name: 'Stop' }).click();
+      await page.getByRole('button', { name: 'Start gray release (1 client)' }).click();
+      await page.getByText(/^1 of \d+ clients updated\.$/).waitFor();
+      return () => page.getByRole('button', { name: 'Stop gray release' }).click();
     },
   ],
   proposal: [

@@ -8,20 +8,20 @@ const say = (text: string): string => text;
 
 const WORDS: [RegExp, string][] = [
   [/password is too common/, say('This password is too common.')],
-  [/^user '(?<name>.*)' already exist/, say('The user “{{name}}” exists already.')],
-  [/^user '(?<name>.*)' not found/, say('There is no user “{{name}}”.')],
-  [/^role (?<name>.*) not found/, say('There is no role “{{name}}”.')],
-  [/^namespaceId \[(?<name>.*)\] already exist/, say('A namespace with the ID “{{name}}” exists already.')],
-  [/^specified service (?<name>.*) already exists/, say('The service “{{name}}” exists already.')],
-  [/^the current password is incorrect$/, say('The current password is wrong.')],
-  [/^user not found!$/, say('no login')],
+  [/^user '(?<name>.*)' already exist/, say('User “{{name}}” already exists.')],
+  [/^user '(?<name>.*)' not found/, say('User “{{name}}” does not exist.')],
+  [/^role (?<name>.*) not found/, say('Role “{{name}}” does not exist.')],
+  [/^namespaceId \[(?<name>.*)\] already exist/, say('A namespace with the ID “{{name}}” already exists.')],
+  [/^specified service (?<name>.*) already exists/, say('Service “{{name}}” already exists.')],
+  [/^the current password is incorrect$/, say('The current password is incorrect.')],
+  [/^user not found!$/, say('not logged in')],
   [/^authorization failed!$/, say('no permission')],
   [/^token (expired|invalid)!$/, say('login expired')],
   [/^too many failed logins/, say('Too many failed logins. Try again in a minute.')],
-  [/^the setup code .*is missing or wrong/, say('This set-up code is wrong. Copy the one from the log of a node.')],
-  [/^Failed to parse data/, say('This file is no zip file, or it is damaged. Choose an export of Nacos, r-nacos or rnacos.')],
-  [/^Imported file data is empty/, say('There are no configs in this file. Choose an export of Nacos, r-nacos or rnacos.')],
-  [/^Imported metadata is invalid: (?<reason>.*)/s, say('The list of configs in this zip file cannot be used: {{reason}}')],
+  [/^the setup code .*is missing or wrong/, say('The setup code is incorrect. Copy it from the log of any node.')],
+  [/^Failed to parse data/, say('This file is not a valid zip file. Choose an export from Nacos, r-nacos or rnacos.')],
+  [/^Imported file data is empty/, say('This file contains no configs. Choose an export from Nacos, r-nacos or rnacos.')],
+  [/^Imported metadata is invalid: (?<reason>.*)/s, say('The metadata in this zip file is invalid: {{reason}}')],
 ];
 
 /** All messages of the server in Chinese, the most specific ones first. Only pages in Chinese load them. */

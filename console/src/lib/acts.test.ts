@@ -29,25 +29,25 @@ test('a row says what happened to an instance or a variant', () => {
     return [actOf({ action, target }), ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])))];
   };
   const pay = 'public:core:naming/pay';
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out)`)).toEqual(['Taken out of service', '10.0.0.1:80']);
+  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out)`)).toEqual(['Instance taken offline', '10.0.0.1:80']);
   expect(of('instance.update', `${pay} 10.0.0.1:80:a and 3 more (taken out until 2026-12-24 15:00:00 UTC)`)).toEqual([
-    'Taken out of service',
+    'Instance taken offline',
     '10.0.0.1:80:a',
     'and 3 more',
     'until 2026-12-24T15:00:00.000Z',
   ]);
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (put back)`)).toEqual(['Put back into service', '10.0.0.1:80']);
-  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out, weight 0.5, metadata)`)).toEqual(['Instance changed', '10.0.0.1:80', 'taken out', 'weight 0.5', 'metadata']);
+  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (put back)`)).toEqual(['Instance brought online', '10.0.0.1:80']);
+  expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out, weight 0.5, metadata)`)).toEqual(['Instance changed', '10.0.0.1:80', 'taken offline', 'weight 0.5', 'metadata']);
   // Rows of earlier versions.
   expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT`)).toEqual(['Instance changed', '10.0.0.1:80']);
-  expect(of('config.publish', 'public:g:config/a variant beta')).toEqual(['Variant published', 'only for some addresses']);
-  expect(of('config.remove', 'public:g:config/a variant tag_x')).toEqual(['Variant ended', 'only for x']);
+  expect(of('config.publish', 'public:g:config/a variant beta')).toEqual(['Gray version published', 'gray release by IP address']);
+  expect(of('config.remove', 'public:g:config/a variant tag_x')).toEqual(['Gray release stopped', 'gray release for x']);
   expect(of('config.remove', 'public:g:config/a')).toEqual(['Config deleted']);
   expect(of('permission.revoke', 'readers prod:*:config/* rw')).toEqual(['Permission revoked', 'prod:*:config/*', 'read and write']);
-  expect(of('logins.require', 'true')).toEqual(['Logins required']);
+  expect(of('logins.require', 'true')).toEqual(['Client authentication enabled']);
   expect(of('token.create', 'ci deployers')).toEqual(['Token created', 'deployers']);
   expect(of('cluster.update', `${pay} cluster east`)).toEqual(['Health check changed', 'cluster east']);
-  expect(of('user.password', 'li wei (logins stay valid)')).toEqual(['Password changed', 'logins stay valid']);
+  expect(of('user.password', 'li wei (logins stay valid)')).toEqual(['Password changed', 'existing sessions kept']);
 });
 
 test('settings are told in words, and never as they are stored', () => {
@@ -56,9 +56,9 @@ test('settings are told in words, and never as they are stored', () => {
     const notes = notesOf(targetOf(row), String).map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])));
     return [targetOf(row).name, actOf(row), ...notes];
   };
-  expect(of('syntaxRule', 'syntax:prod={"mode":"refuse","patterns":[]}')).toEqual(['prod', 'Syntax check changed', 'syntax errors are refused']);
+  expect(of('syntaxRule', 'syntax:prod={"mode":"refuse","patterns":[]}')).toEqual(['prod', 'Syntax check changed', 'syntax errors are rejected']);
   expect(of('syntaxRule', 'syntax:prod=...')).toEqual(['prod', 'Syntax check changed']);
-  expect(of('syntaxRule', 'syntax:prod=')).toEqual(['prod', 'Syntax check changed', 'back to its default']);
+  expect(of('syntaxRule', 'syntax:prod=')).toEqual(['prod', 'Syntax check changed', 'reset to default']);
   expect(of('quota', 'quota:group:a:b={"quota":7}')).toEqual(['a:b', 'Quota changed', 'at most 7 configs']);
   expect(of('switch', 'pushEnabled=false')).toEqual(['pushEnabled', 'Switch changed', 'set to false']);
 });

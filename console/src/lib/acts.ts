@@ -24,8 +24,8 @@ export const ACTS: Record<string, string> = {
   'user.create': say('User created'),
   'user.password': say('Password changed'),
   'user.delete': say('User deleted'),
-  'user.login': say('Login with other roles'),
-  'user.link': say('Account of the company linked'),
+  'user.login': say('Roles changed at login'),
+  'user.link': say('External account linked'),
   'user.lock': say('User locked'),
   'user.unlock': say('User unlocked'),
   'role.bind': say('Role assigned'),
@@ -33,30 +33,30 @@ export const ACTS: Record<string, string> = {
   'role.delete': say('Role deleted'),
   'permission.grant': say('Permission added'),
   'permission.revoke': say('Permission revoked'),
-  'logins.require': say('Required logins changed'),
+  'logins.require': say('Client authentication changed'),
   'token.create': say('Token created'),
   'token.revoke': say('Token revoked'),
   'switch.set': say('Switch changed'),
-  'audit.lost': say('Row lost'),
+  'audit.lost': say('Record lost'),
   'proposal.open': say('Change proposed'),
-  'proposal.change': say('Proposal changed'),
-  'proposal.schedule': say('Time of a proposal set'),
+  'proposal.change': say('Proposal updated'),
+  'proposal.schedule': say('Proposal scheduled'),
   'proposal.approve': say('Proposal approved'),
   'proposal.reject': say('Proposal rejected'),
   'proposal.withdraw': say('Proposal withdrawn'),
   'proposal.publish': say('Proposal published'),
-  'proposal.fail': say('Proposal not published at its time'),
-  'approvals.set': say('Rules for approvals changed'),
+  'proposal.fail': say('Proposal missed its schedule'),
+  'approvals.set': say('Approval rules changed'),
   'webhook.add': say('Webhook added'),
   'webhook.set': say('Webhook changed'),
   'webhook.remove': say('Webhook deleted'),
   'limit.add': say('Limit added'),
   'limit.remove': say('Limit removed'),
-  'follow.begin': say('Following started'),
-  'follow.pause': say('Following paused'),
-  'follow.resume': say('Following resumed'),
-  'follow.confirm': say('Removal of copies confirmed'),
-  'follow.finish': say('Following finished'),
+  'follow.begin': say('Sync started'),
+  'follow.pause': say('Sync paused'),
+  'follow.resume': say('Sync resumed'),
+  'follow.confirm': say('Sync deletions confirmed'),
+  'follow.finish': say('Sync finished'),
   'mcp.change': say('MCP server changed'),
   'mcp.delete': say('MCP server deleted'),
   'agent.change': say('Agent changed'),
@@ -79,32 +79,32 @@ const OF_VERSIONS: Record<string, string> = {
   'agent.change': say('Agent released'),
   'prompt.change': say('Prompt released'),
   'skill.change': say('Skill released'),
-  'mcp.delete': say('Version of an MCP server deleted'),
-  'agent.delete': say('Version of an agent deleted'),
-  'prompt.delete': say('Version of a prompt deleted'),
-  'skill.delete': say('Version of a skill deleted'),
+  'mcp.delete': say('MCP server version deleted'),
+  'agent.delete': say('Agent version deleted'),
+  'prompt.delete': say('Prompt version deleted'),
+  'skill.delete': say('Skill version deleted'),
 };
 
 /** The server stores these as switches. */
 const OF_SETTINGS: Record<string, string> = {
   syntaxRule: say('Syntax check changed'),
   quota: say('Quota changed'),
-  namespaceSetting: say('Settings of the namespace changed'),
+  namespaceSetting: say('Namespace settings changed'),
 };
 
 const IN_EMERGENCY: Record<string, string> = {
-  'config.publish': say('Published in an emergency'),
-  'config.remove': say('Deleted in an emergency'),
+  'config.publish': say('Emergency publish'),
+  'config.remove': say('Emergency deletion'),
 };
 
 /** Rows whose action alone does not tell what was done, by action and target. */
 const CLEARER: [RegExp, string][] = [
-  [/^config\.publish .* variant \S+$/s, say('Variant published')],
-  [/^config\.remove .* variant \S+$/s, say('Variant ended')],
-  [/^instance\.update .* \(taken out(?: until [^(),]*)?\)$/s, say('Taken out of service')],
-  [/^instance\.update .* \(put back\)$/s, say('Put back into service')],
-  [/^logins\.require true$/, say('Logins required')],
-  [/^logins\.require false$/, say('Logins no longer required')],
+  [/^config\.publish .* variant \S+$/s, say('Gray version published')],
+  [/^config\.remove .* variant \S+$/s, say('Gray release stopped')],
+  [/^instance\.update .* \(taken out(?: until [^(),]*)?\)$/s, say('Instance taken offline')],
+  [/^instance\.update .* \(put back\)$/s, say('Instance brought online')],
+  [/^logins\.require true$/, say('Client authentication enabled')],
+  [/^logins\.require false$/, say('Client authentication disabled')],
 ];
 
 /** What was done, as a text to translate. */
@@ -115,19 +115,19 @@ export function actOf({ action, target, kind = '', isEmergency, version }: Row):
 
 /** What a target says beside the name. */
 const NOTES: [RegExp, string][] = [
-  [/^variant beta$/, say('only for some addresses')],
-  [/^variant (?:tag|label)_(?<name>\S+)$/, say('only for {{name}}')],
-  [/^variant (?<name>\S+)$/, say('variant {{name}}')],
+  [/^variant beta$/, say('gray release by IP address')],
+  [/^variant (?:tag|label)_(?<name>\S+)$/, say('gray release for {{name}}')],
+  [/^variant (?<name>\S+)$/, say('gray version {{name}}')],
   [/^cluster (?<name>\S+)$/, say('cluster {{name}}')],
   [/^proposal (?<number>\d+)$/, say('proposal {{number}}')],
   [/^and (?<count>\d+) more$/, say('and {{count}} more')],
   [/^taken out until (?<time>.*)$/, say('until {{time}}')],
-  [/^taken out$/, say('taken out')],
-  [/^put back$/, say('put back')],
+  [/^taken out$/, say('taken offline')],
+  [/^put back$/, say('brought online')],
   [/^weight (?<weight>\S+)$/, say('weight {{weight}}')],
   [/^metadata$/, say('metadata')],
-  [/^logins stay valid$/, say('logins stay valid')],
-  [/^the first administrator$/, say('the first administrator')],
+  [/^logins stay valid$/, say('existing sessions kept')],
+  [/^the first administrator$/, say('initial administrator')],
 ];
 
 type Note = [string, Record<string, string | number>?];
@@ -205,12 +205,12 @@ const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'm
   approvals: name => ofNamespace(name),
   switch: target => {
     const [name, value] = nameAndValue(target);
-    return { name, notes: [value === '' ? [say('back to its default'), {}] : [say('set to {{value}}'), { value }]] };
+    return { name, notes: [value === '' ? [say('reset to default'), {}] : [say('set to {{value}}'), { value }]] };
   },
   logins: () => ({ name: say('Applications'), isText: true, path: '/access/refused' }),
   webhook: name => ({ name, path: '/webhooks' }),
   limit: name => ({ name, path: '/clients/limits' }),
-  follow: name => ({ ...(name ? { name } : { name: say('The other registry'), isText: true }), path: '/migration/following' }),
+  follow: name => ({ ...(name ? { name } : { name: say('Remote registry'), isText: true }), path: '/migration/following' }),
 };
 
 const rightsOf = (user: string): string => `/access/effective?user=${encodeURIComponent(user)}`;
@@ -231,13 +231,13 @@ interface Setting {
   mayDiffer?: string[];
 }
 
-const MODES: Record<string, string> = { off: say('syntax is not checked'), warn: say('syntax errors get a warning'), refuse: say('syntax errors are refused') };
+const MODES: Record<string, string> = { off: say('syntax check off'), warn: say('syntax errors cause a warning'), refuse: say('syntax errors are rejected') };
 
 const COLOURS: Record<string, string> = { red: say('marked red'), orange: say('marked orange'), green: say('marked green'), blue: say('marked blue'), purple: say('marked purple') };
 
 /** A setting in words. The row has no value if that is long, and an empty one if the setting was removed. */
 function notesOfSetting(value: string): Note[] {
-  if (value === '') return [[say('back to its default'), {}]];
+  if (value === '') return [[say('reset to default'), {}]];
   let setting: Setting;
   try {
     setting = (JSON.parse(value) as Setting | null) ?? {};
@@ -248,7 +248,7 @@ function notesOfSetting(value: string): Note[] {
   const notes: Note[] = [MODES[mode], COLOURS[colour ?? '']].flatMap(text => (text ? [[text, {}]] : []));
   if (patterns?.length) notes.push([say('{{count}} exceptions'), { count: patterns.length }]);
   if (quota !== undefined) notes.push([say('at most {{count}} configs'), { count: quota }]);
-  if (mayDiffer?.length) notes.push([say('keys that may differ: {{keys}}'), { keys: inList(mayDiffer) }]);
+  if (mayDiffer?.length) notes.push([say('environment-specific keys: {{keys}}'), { keys: inList(mayDiffer) }]);
   return notes;
 }
 

@@ -31,7 +31,7 @@ export async function configIn(zip: Blob, group: string, dataId: string): Promis
   const paths = [...files.keys()].sort((one, other) => one.split('/').length - other.split('/').length);
   const textAt = async (path = ''): Promise<string> => {
     const read = files.get(path);
-    if (!read) throw new Error(i18next.t('The browser cannot find this config in the file.'));
+    if (!read) throw new Error(i18next.t('This config was not found in the file.'));
     return new TextDecoder('utf-8', { ignoreBOM: true }).decode(await read());
   };
   const usual = `${group}/${dataId}`;

@@ -24,7 +24,7 @@ export type Placed = ServiceName & Instance;
 export async function enable(all: Placed[], enabled: boolean, seconds = 0): Promise<void> {
   const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({ namespaceId, groupName, serviceName, ip, port, clusterName }));
   const { count } = await put<{ count: number }>('v3/console/rnacos/instances', { enabled, instances: JSON.stringify(instances), seconds: seconds || undefined });
-  if (count < all.length) throw new Error(i18next.t('{{some}} of {{all}} were changed. The others are no longer registered.', { some: count, all: all.length }));
+  if (count < all.length) throw new Error(i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', { some: count, all: all.length }));
 }
 
 /** What names an instance among those of all services. */

@@ -33,7 +33,7 @@ export function reasonInWords(message = ''): string {
   const { words, isEmergency, proposedBy, approvedBy, undoes, syntax } = partsOfReason(message);
   const parts = [
     isEmergency ? i18next.t('Emergency: {{reason}}', { reason: words }) : words,
-    undoes && i18next.t('Release {{number}} undone', { number: undoes }),
+    undoes && i18next.t('Reverted release {{number}}', { number: undoes }),
     proposedBy && i18next.t('proposed by {{names}}', { names: proposedBy }),
     approvedBy && i18next.t('approved by {{names}}', { names: approvedBy }),
     syntax && i18next.t('syntax error in line {{line}}, column {{column}} ({{format}})', syntax),

@@ -192,9 +192,9 @@ export class NoWayBack extends Error {
 /** Takes a release back. What somebody has changed since then stays. */
 export async function undo({ release, changes = [] }: Made, route: Route): Promise<Undone> {
   const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
-  if (!undone) throw new NoWayBack(i18next.t('The history does not have this release any more.'), []);
-  if (undone.changes.every(one => one.action === 'final')) throw new NoWayBack(i18next.t('This change cannot be taken back.'), undone.changes);
-  if (undone.changes.every(stays)) throw new NoWayBack(i18next.t('Somebody has published another text meanwhile.'), undone.changes);
+  if (!undone) throw new NoWayBack(i18next.t('This release is no longer in the history.'), []);
+  if (undone.changes.every(one => one.action === 'final')) throw new NoWayBack(i18next.t('This change cannot be reverted.'), undone.changes);
+  if (undone.changes.every(stays)) throw new NoWayBack(i18next.t('Another version was published in the meantime.'), undone.changes);
   return undone;
 }
 
@@ -208,5 +208,5 @@ async function publishEarlier(changes: readonly Change[], route: Route): Promise
     if (isUntouched) back.push({ ...one, md5: now?.md5 ?? '' });
     listed.push({ ...nameOf(one), grayName: one.grayName, action: isUntouched ? 'change' : 'keep' });
   }
-  return { ...(await sendChanges(back, { ...route, reason: route.reason || i18next.t('Undone') })), changes: listed };
+  return { ...(await sendChanges(back, { ...route, reason: route.reason || i18next.t('Reverted') })), changes: listed };
 }

@@ -17,7 +17,7 @@ export function AccessPage() {
   if (tab === 'effective' || tab === 'refused') {
     return (
       <>
-        <Head path={<Link to="/access">{t('Access')}</Link>} title={tab === 'effective' ? t('Effective permissions') : t('Logins of applications')} />
+        <Head path={<Link to="/access">{t('Access')}</Link>} title={tab === 'effective' ? t('Effective permissions') : t('Client authentication')} />
         {tab === 'effective' ? <Effective /> : <Refused />}
       </>
     );
@@ -32,7 +32,7 @@ export function AccessPage() {
       <Head title={t('Access')}>
         {isAdministrator && (
           <Link className="button" to="/access/refused">
-            {t('Logins of applications')}
+            {t('Client authentication')}
           </Link>
         )}
       </Head>

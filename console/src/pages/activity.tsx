@@ -42,7 +42,7 @@ export function Activity() {
   const isFiltered = Object.values(about).some(Boolean);
   return (
     <>
-      <Head title={t('Activity')} about={isAdministrator ? t('Changes, lost services and logins.') : t('Changes and lost services, of what you may read.')} />
+      <Head title={t('Activity')} about={isAdministrator ? t('Changes, service outages and logins.') : t('Changes and service outages for the resources that you can read.')} />
       <Filters>
         {about.kind !== 'logins' && (
           <button type="button" className="button export" onClick={() => void attempt(() => download(`${ACTIVITY}/export`, paramsOf(wanted()), 'activity.jsonl'))}>
@@ -50,7 +50,7 @@ export function Activity() {
           </button>
         )}
       </Filters>
-      {!query.error && <Missing query={load}>{t('The time axis could not be drawn.')}</Missing>}
+      {!query.error && <Missing query={load}>{t('Could not load the timeline.')}</Missing>}
       {load.data && <Load {...load.data} to={pathOfPin} />}
       <Loaded query={query}>
         {({ all, older }) => (
@@ -59,11 +59,11 @@ export function Activity() {
               <Events all={all} caption={t('Activity')} withEffect />
             ) : isFiltered || moments || older ? (
               <Empty
-                title={about.part && !moments ? t('No event matches “{{text}}”', { text: about.part }) : t('No entry matches')}
-                about={older ? t('Only a part of the changes was searched. “Older” searches the next part.') : t('Change the filter, or choose another period.')}
+                title={about.part && !moments ? t('No events match “{{text}}”', { text: about.part }) : t('No matching events')}
+                about={older ? t('Only the most recent changes were searched. Select “Older” to continue.') : t('Change the filter or the time range.')}
               />
             ) : (
-              <Empty title={t('Nothing has happened')} about={t('No change, and no service has lost its last instance.')} />
+              <Empty title={t('No activity')} about={t('There were no changes or service outages.')} />
             )}
             {(from || older) && (
               <div className="foot">

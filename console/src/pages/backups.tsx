@@ -31,7 +31,7 @@ export function Backups() {
   const query = useQuery({ queryKey: ['backups'], queryFn: () => get<Backups>('v3/console/rnacos/backups'), refetchInterval: 10_000 });
   return (
     <>
-      <Head title={t('Backups')} about={t('All data of the cluster in one file.')}>
+      <Head title={t('Backups')} about={t('All cluster data in one file.')}>
         {isAdministrator && (
           <button type="button" className="button main" disabled={busy} onClick={save}>
             {busy ? t('Creating the backup…') : t('Download a backup')}
@@ -47,7 +47,7 @@ export function Backups() {
             </label>
             <label className="pick">
               <input type="checkbox" checked={users && secrets} disabled={!users} onChange={event => setSecrets(event.target.checked)} />
-              {t('Include password hashes and the secret of login tokens. Without them, each user needs a new password after a restore.')}
+              {t('Include password hashes and the token signing key. Without them, every user needs a new password after a restore.')}
             </label>
             <p className="second">
               {users && secrets
@@ -55,14 +55,14 @@ export function Backups() {
                 : t('Anyone with this file can read all configs.')}
             </p>
             <p className="second">
-              {t('To restore the cluster or single configs, use this command:')} <code>rnacos restore</code>
+              {t('To restore the cluster or individual configs, run:')} <code>rnacos restore</code>
             </p>
           </>
         )}
         <Loaded query={query}>
           {({ node, plan, last }) =>
             plan ? (
-              <section className="stack" aria-label={t('Backups of this node')}>
+              <section className="stack" aria-label={t('Scheduled backups on this node')}>
                 <p>{t('Node {{node}} writes a backup to {{dir}} every {{hours}} h and keeps the latest {{keep}}.', { node, keep: plan.keep, dir: plan.dir, hours: plan.everyMs / 3_600_000 })}</p>
                 <p>
                   {last.goodMs ? (

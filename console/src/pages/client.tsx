@@ -29,7 +29,7 @@ export function ClientPage() {
         {({ silent }) => (
           <>
             <SilentNodes ids={silent} />
-            <Empty title={t('This client is no longer connected')} about={t('After a restart, an application has a new connection and a new page.')} />
+            <Empty title={t('This client is no longer connected')} about={t('A restarted application has a new connection, which is listed separately.')} />
           </>
         )}
       </Loaded>
@@ -56,26 +56,26 @@ function Details({ one }: { one: Process }) {
       />
       <div className="columns">
         <section>
-          <h2>{t('Instances that it registered')}</h2>
+          <h2>{t('Registered instances')}</h2>
           <Services all={registered} none={t('None')} />
         </section>
         <section>
-          <h2>{t('Services that it calls')}</h2>
-          <Services all={called} none={t('None that this node knows of')} />
+          <h2>{t('Subscribed services')}</h2>
+          <Services all={called} none={t('None known to this node')} />
         </section>
         <section>
-          <h2>{t('Configs that it reads')}</h2>
+          <h2>{t('Configs listened to')}</h2>
           <Loaded query={listened} empty={all => all.length === 0 && <p className="second">{t('None')}</p>}>
             {all => <Configs all={all} />}
           </Loaded>
-          {one.count > 1 && <p className="help">{t('Of all processes at this address.')}</p>}
+          {one.count > 1 && <p className="help">{t('Includes all processes at this address.')}</p>}
         </section>
       </div>
       <div className="section">
         <h2>{t('Connections')}</h2>
       </div>
       <table>
-        <Columns names={[t('From'), t('For'), t('Node'), [t('Last message'), 'no-phone'], [t('Connected since'), 'n']]} />
+        <Columns names={[t('From'), t('Module'), t('Node'), [t('Last message'), 'no-phone'], [t('Connected since'), 'n']]} />
         <tbody>
           {one.connections.map(connection => (
             <tr key={connection.client.id}>

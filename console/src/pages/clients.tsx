@@ -10,8 +10,8 @@ export function Clients() {
   const { tab = '' } = useParams();
   const pages = [
     { tab: '', name: t('Connected'), Page: Connected },
-    { tab: 'busiest', name: t('Busiest'), Page: Busiest },
-    { tab: 'limits', name: t('Limits'), Page: Limits },
+    { tab: 'busiest', name: t('Top clients'), Page: Busiest },
+    { tab: 'limits', name: t('Rate limits'), Page: Limits },
   ];
   const Page = pages.find(page => page.tab === tab)?.Page ?? Connected;
   return (

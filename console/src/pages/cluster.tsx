@@ -32,12 +32,12 @@ export function Cluster() {
   const members = useMembers();
   const [removed, setRemoved] = useState<Member | null>(null);
   const [leader, setLeader] = useState<Member | null>(null);
-  const roles: Record<string, string> = { leader: t('leader'), follower: t('follower'), candidate: t('electing a leader'), learner: t('catching up') };
+  const roles: Record<string, string> = { leader: t('Leader'), follower: t('Follower'), candidate: t('Candidate'), learner: t('Learner (catching up)') };
   const space: Record<string, string> = { low: t('disk almost full'), critical: t('disk full: writes are rejected') };
   const stale: Record<string, string> = {
-    starting: t('Starting: it has not caught up with a leader.'),
-    lagging: t('Lagging: it sends its clients to other nodes.'),
-    isolated: t('Isolated: it has no leader, and its data may be stale.'),
+    starting: t('Starting: has not caught up with the leader yet.'),
+    lagging: t('Lagging: redirects its clients to other nodes.'),
+    isolated: t('Isolated: has no leader, and its data may be stale.'),
   };
   const all = members.data ?? [];
   const up = all.filter(one => one.isReachable).length;
@@ -46,14 +46,14 @@ export function Cluster() {
     <>
       <Head
         title={t('Cluster')}
-        about={members.data && (up === all.length ? t('All {{count}} nodes respond.', { count: all.length }) : t('{{up}} of {{all}} nodes respond.', { up, all: all.length }))}
+        about={members.data && (up === all.length ? t('All {{count}} nodes are reachable.', { count: all.length }) : t('{{up}} of {{all}} nodes are reachable.', { up, all: all.length }))}
       />
       <Notices members={all} />
       <Loaded query={members}>
         {found => (
           <div className="scroll">
             <table>
-              <Columns names={[t('Node'), t('State'), [t('Entries behind'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
+              <Columns names={[t('Node'), t('Status'), [t('Lag (entries)'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
               <tbody>
                 {found.map(one => (
                   <tr key={one.id}>
@@ -78,7 +78,7 @@ export function Cluster() {
                     <td className="n nowrap">
                       {one.isReachable && one.role === 'follower' && (
                         <button type="button" className="button" onClick={() => setLeader(one)}>
-                          {t('Make leader…')}
+                          {t('Transfer leadership…')}
                         </button>
                       )}{' '}
                       {found.length > 1 && (
@@ -102,15 +102,15 @@ export function Cluster() {
             <h2>{t('Add a node')}</h2>
           </div>
           <p className="pad second" style={{ paddingTop: 0 }}>
-            {t('Start it with an unused ID and the address of any node. It joins the cluster and copies all data.')}
+            {t('Start the node with an unused ID and the address of any member. It joins the cluster and replicates all data.')}
           </p>
           <Command text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… rnacos`} />
         </>
       )}
       {leader && (
         <FormDialog
-          title={t('Make node {{id}} the leader?', { id: leader.id })}
-          action={t('Make leader')}
+          title={t('Transfer leadership to node {{id}}?', { id: leader.id })}
+          action={t('Transfer leadership')}
           onClose={() => setLeader(null)}
           onDo={async () => {
             await post('v3/console/rnacos/leader', { node: leader.id });
@@ -143,7 +143,7 @@ function Since({ member }: { member: Member }) {
   const silence = member.silences?.find(one => one.toMs === null);
   if (!silence) return null;
   const time = moment(silence.fromMs, i18n.language);
-  return <span className="under">{silence.mayBeOlder ? t('no connection since {{time}} or earlier', { time }) : t('no connection since {{time}}', { time })}</span>;
+  return <span className="under">{silence.mayBeOlder ? t('unreachable since {{time}} or earlier', { time }) : t('unreachable since {{time}}', { time })}</span>;
 }
 
 /** From this part of a limit on, the nodes warn. */
@@ -158,9 +158,9 @@ function Capacity({ members }: { members: Member[] }) {
   const limits: [of: string, name: string][] = [
     ['memory', t('Memory')],
     ['connections', t('Connections')],
-    ['registry', t('Instances')],
+    ['registry', t('Registry memory')],
     ['listeners', t('Listeners and subscriptions')],
-    ['answers', t('Cached lists')],
+    ['answers', t('Response cache')],
   ];
   const cell = (one: Member, of: string) => {
     const share = one.shares.find(share => share.of === of);
@@ -202,15 +202,15 @@ function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
   const session = useSession();
   const voters = all.filter(one => one.role !== 'learner');
   const [before, after] = [spare(voters), spare(voters.filter(one => one.id !== removed.id))];
-  if (after < 0 && voters.some(one => !one.isReachable)) return <p className="bad">{t('This node cannot be removed now: too few of the others respond. First start or remove those that do not respond.')}</p>;
+  if (after < 0 && voters.some(one => !one.isReachable)) return <p className="bad">{t('This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.')}</p>;
   return (
     <ul className="stack bullets">
-      <li>{t('It stops and cannot rejoin with its data folder.')}</li>
-      {removed.role === 'leader' && <li className="warn">{t('It is the leader. The other nodes elect a new one, which delays writes for a moment.')}</li>}
+      <li>{t('The node stops and cannot rejoin with its data directory.')}</li>
+      {removed.role === 'leader' && <li className="warn">{t('This node is the leader. Writes are briefly delayed while the other nodes elect a new one.')}</li>}
       {removed.id === session.node && <li className="warn">{t('This page is served by this node and will stop working. Open the console of another node.')}</li>}
-      {removed.clients > 0 && <li>{t('{{count}} connected clients switch to other nodes.', { count: removed.clients })}</li>}
+      {removed.clients > 0 && <li>{t('{{count}} connected clients will switch to other nodes.', { count: removed.clients })}</li>}
       <li className={after <= 0 ? 'bad' : ''}>
-        {after <= 0 ? t('Afterwards, no node may fail: if one does, writes are rejected.') : t('Afterwards, {{after}} nodes may fail at the same time; now it is {{before}}.', { after, before })}
+        {after <= 0 ? t('After the removal, one more node failure stops all writes.') : t('Tolerated node failures after the removal: {{after}} (now {{before}}).', { after, before })}
       </li>
     </ul>
   );
@@ -267,15 +267,15 @@ export function Trends() {
             {['hour', 'day'].map(one => (
               <label key={one}>
                 <input type="radio" name="range" checked={range === one} onChange={() => setFilters({ range: one === 'hour' ? '' : one })} />
-                {one === 'hour' ? t('Last hour') : t('Last day')}
+                {one === 'hour' ? t('Last hour') : t('Last 24 hours')}
               </label>
             ))}
           </fieldset>
         </div>
       </div>
-      <Missing query={query}>{t('The current load is unknown.')}</Missing>
+      <Missing query={query}>{t('Load data is unavailable.')}</Missing>
       {query.error && charts.times.length < 2 ? null : charts.times.length < 2 ? (
-        <p className="pad second">{t('The nodes have just started. Charts appear after a few seconds, those of the last day after a few minutes.')}</p>
+        <p className="pad second">{t('The nodes have just started. Charts appear after a few seconds, or after a few minutes for the 24-hour range.')}</p>
       ) : (
         <Suspense fallback={null}>
           <div className="charts">

@@ -13,7 +13,7 @@ export function SilentCompany() {
   if (!data?.companyIsSilent) return null;
   return (
     <p className="note" role="status">
-      {t("The company's directory of accounts is not responding. Users with a password here can log in.")}
+      {t('The LDAP server is not responding. Local users can still log in.')}
     </p>
   );
 }
@@ -23,21 +23,21 @@ function useOutcome(word: string | null): string {
   const { t } = useTranslation();
   switch (word) {
     case 'silent':
-      return t('Your identity provider cannot be used right now. Users with a password here can log in. The log of the server names the reason.');
+      return t('The identity provider is unavailable. Local users can still log in. See the server log for details.');
     case 'late':
-      return t('The login has taken too long, or another one was started after it. Try again.');
+      return t('The login timed out or was replaced by a newer one. Try again.');
     case 'refused':
-      return t('The identity provider has rejected the login.');
+      return t('The identity provider rejected the login.');
     case 'invalid':
-      return t('The server cannot use what the identity provider has sent. The log of the server names the reason.');
+      return t('The identity provider sent an invalid response. See the server log for details.');
     case 'locked':
-      return t('Your user is locked. Ask an administrator.');
+      return t('Your account is locked. Contact an administrator.');
     case 'taken':
-      return t('Another user has the name of your account. Ask an administrator to link them.');
+      return t('Your username is already taken by another user. Ask an administrator to link the accounts.');
     case 'later':
       return t('The server cannot log you in right now. Try again later.');
     case 'stays':
-      return t('Your identity provider has no page for logging out. To end the login there, close the browser.');
+      return t('Your identity provider has no logout page. Close the browser to end that session.');
     default:
       return '';
   }
@@ -73,7 +73,7 @@ export function Outcome() {
   if (word !== 'out' || !data?.loginOffer.withProvider) return null;
   return (
     <p className="second">
-      {t('You are still logged in at your identity provider.')} <a href={`${base()}v3/auth/oidc/logout`}>{t('Log out there too')}</a>
+      {t('You are still logged in at your identity provider.')} <a href={`${base()}v3/auth/oidc/logout`}>{t('Log out of the identity provider')}</a>
     </p>
   );
 }
@@ -94,7 +94,7 @@ export function Ways({ keepsPage = false, children }: { keepsPage?: boolean; chi
   return (
     <>
       <a className={withForm ? 'button' : 'button main'} href={`${base()}v3/auth/oidc/login?page=${encodeURIComponent(page)}`} target={keepsPage ? '_blank' : undefined} rel="noreferrer">
-        {offer.button ?? t('Log in with your company account')}
+        {offer.button ?? t('Log in with SSO')}
       </a>
       {withForm ? (
         children

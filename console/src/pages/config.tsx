@@ -57,7 +57,7 @@ export function ConfigPage() {
         label={t('This config')}
         tabs={[
           { to: path, name: t('Content') },
-          { to: `${path}/readers`, name: t('Who has it') },
+          { to: `${path}/readers`, name: t('Listeners') },
           { to: `${path}/history`, name: t('History') },
           { to: `${path}/details`, name: t('Details') },
         ]}
@@ -91,11 +91,11 @@ function Delete({ name, published: { config, variants, rights }, onClose }: { na
       isReady={changes.length > 0}
       allowed={rights}
       reason={t('Delete {{name}}', facts)}
-      done={t('{{name}} in {{place}} was deleted.', facts)}
+      done={t('Deleted {{name}} in {{place}}.', facts)}
       onDone={({ isProposed }) => !isProposed && go(`${configPath(name)}/history`)}
       onClose={onClose}
     >
-      <p className="second">{t('Applications that read it will find nothing. Its history stays, and brings it back.')}</p>
+      <p className="second">{t('Clients can no longer fetch this config. You can restore it from its history.')}</p>
     </Release>
   );
 }
@@ -110,7 +110,7 @@ function Details({ config }: { config: Config | null }) {
     [t('Description'), config.desc ?? '–'],
     ['MD5', <code key="md5">{config.md5}</code>],
     [t('Published by'), config.createUser ?? '–'],
-    [t('Changed'), <Time key="changed" ms={config.modifyTime} />],
+    [t('Last modified'), <Time key="changed" ms={config.modifyTime} />],
   ];
   const sample = `curl '${location.origin}/nacos/v3/client/cs/config?namespaceId=${encodeURIComponent(config.namespaceId)}&groupName=${encodeURIComponent(config.groupName)}&dataId=${encodeURIComponent(config.dataId)}'`;
   return (
@@ -123,7 +123,7 @@ function Details({ config }: { config: Config | null }) {
           </div>
         ))}
       </dl>
-      <h2>{t('Read it from a shell')}</h2>
+      <h2>{t('Fetch with curl')}</h2>
       <code style={{ overflowWrap: 'anywhere' }}>{sample}</code>
     </div>
   );

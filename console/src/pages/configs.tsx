@@ -45,7 +45,7 @@ export function AiFilter() {
   return (
     <label className="pick second">
       <input type="checkbox" checked={filter('ai') !== ''} onChange={event => setFilters({ ai: event.target.checked ? '1' : '' })} />
-      {t('With those of AI entries')}
+      {t('Show AI registry configs')}
     </label>
   );
 }
@@ -108,11 +108,11 @@ export function Configs() {
       <Head title={t('Configs')}>
         {namespaces.length > 1 && (
           <Link to="/configs/stages" className="button no-phone">
-            {t('All stages')}
+            {t('Compare namespaces')}
           </Link>
         )}
         <Link to="/configs/deleted" className="button">
-          {t('Deleted')}
+          {t('Deleted configs')}
         </Link>
         {query.data && query.data.totalCount > 0 && (
           <button type="button" className="button no-phone" onClick={() => void attempt(exportAll)}>
@@ -133,10 +133,10 @@ export function Configs() {
       </Head>
       <div className="bar row" role="search">
         <div className="search">
-          <SearchField name="name" label={t('Name, group or application')} />
+          <SearchField name="name" label={t('Data ID, group or application')} />
         </div>
         <div className="search">
-          <SearchField name="content" label={t('Text in the content')} />
+          <SearchField name="content" label={t('Search content')} />
         </div>
         <NamespaceFilter kind="config" />
         <select aria-label={t('Type')} value={filter('type')} onChange={event => setFilters({ type: event.target.value })}>
@@ -166,12 +166,12 @@ export function Configs() {
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={isFiltered ? t('No config matches') : t('No configs yet')}
-              about={isFiltered || !canCreate ? t('All configs that you may read were searched.') : t('Create one, or import a zip file from Nacos.')}
+              title={isFiltered ? t('No matching configs') : t('No configs yet')}
+              about={isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import a zip file from Nacos.')}
             >
               {isFiltered ? (
                 <button type="button" className="button" onClick={() => setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' })}>
-                  {t('Remove all filters')}
+                  {t('Clear filters')}
                 </button>
               ) : (
                 canCreate && (
@@ -203,7 +203,7 @@ export function Configs() {
                       />
                     </th>
                     <th scope="col" aria-sort={params.order === 'name' ? 'ascending' : undefined}>
-                      {sort('name', t('Name'))}
+                      {sort('name', t('Data ID'))}
                     </th>
                     <th scope="col" className="no-phone">
                       {t('Group')}
@@ -215,7 +215,7 @@ export function Configs() {
                       {t('Description')}
                     </th>
                     <th scope="col" className="no-phone" aria-sort={params.order === 'changed' ? 'descending' : undefined}>
-                      {sort('changed', t('Changed'))}
+                      {sort('changed', t('Last modified'))}
                     </th>
                   </tr>
                 </thead>
@@ -272,7 +272,7 @@ export function Configs() {
                 <strong>{t('{{count}} selected', { count: selected.length })}</strong>
                 {selected.length < found.totalCount && (
                   <button type="button" className="button plain" onClick={() => void attempt(async () => choose(await allFound(params, found.totalCount)))}>
-                    {t('Select all {{count}} that match', { count: found.totalCount })}
+                    {t('Select all {{count}} matches', { count: found.totalCount })}
                   </button>
                 )}
                 <button type="button" className="button plain" onClick={() => choose([])}>
@@ -284,7 +284,7 @@ export function Configs() {
                 </button>
                 {(canImport || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (
                   <button type="button" className="button" onClick={() => setAsked('copy')}>
-                    {t('Copy to namespace…')}
+                    {t('Clone…')}
                   </button>
                 )}
                 {canDelete && (
@@ -337,7 +337,7 @@ function NewConfig({ onClose }: { onClose: () => void }) {
       <Field name={t('Group')}>
         <input name="group" required defaultValue="DEFAULT_GROUP" pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
       </Field>
-      <Field name={t('Name')} help={t('What applications ask for, such as shop.yaml (data id).')}>
+      <Field name={t('Data ID')} help={t('The name that applications request, such as shop.yaml.')}>
         <input name="dataId" required autoFocus pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} />
       </Field>
       <Field name={t('Type')}>
@@ -364,11 +364,11 @@ function Delete({ chosen, onClose, onDone }: { chosen: ConfigHit[]; onClose: () 
       danger
       send={route => deleteConfigs(all, route)}
       reason={t('Delete {{count}} configs', { count })}
-      done={t('{{count}} configs were deleted. You can restore them under “Deleted”.', { count })}
+      done={t('Deleted {{count}} configs. You can restore them under “Deleted configs”.', { count })}
       onDone={onDone}
       onClose={onClose}
     >
-      <p className="second">{t('Applications that read them will find nothing. Their history stays: each can be brought back from there.')} {t('Their variants end, too.')}</p>
+      <p className="second">{t('Clients can no longer fetch these configs. You can restore each one from its history.')} {t('Their gray releases are also stopped.')}</p>
       <ul className="mono">
         {all.slice(0, 20).map(hit => (
           <li key={hit.id}>

@@ -23,16 +23,16 @@ export function Deleted() {
   });
   return (
     <>
-      <Head title={t('Deleted configs')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Open one to restore any of its versions.')} />
+      <Head title={t('Deleted configs')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Open a config to restore any of its versions.')} />
       <div className="bar row" role="search">
         <NamespaceFilter kind="config" />
         <AiFilter />
       </div>
-      <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('Nothing was deleted')} about={t('As far back as the history goes.')} />}>
+      <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No deleted configs')} about={t('Only deletions within the history retention period are listed.')} />}>
         {found => (
           <>
             <table>
-              <Columns names={[t('Name'), [t('Namespace'), 'no-phone'], t('Deleted')]} />
+              <Columns names={[t('Data ID'), [t('Namespace'), 'no-phone'], t('Deleted')]} />
               <tbody>
                 {found.pageItems.map(one => (
                   <tr key={configPath(one)}>

@@ -64,7 +64,7 @@ function LoginForm({ user = '' }: { user?: string }) {
     try {
       await login(text(form, 'username'), form.get('password') as string);
     } catch (error) {
-      throw error instanceof Refusal && error.needsLogin ? new Error(t('User name or password is wrong.')) : error;
+      throw error instanceof Refusal && error.needsLogin ? new Error(t('Incorrect username or password.')) : error;
     }
   };
   return (
@@ -97,7 +97,7 @@ export function LoginAgain({ user }: { user: string | null }) {
   const { t } = useTranslation();
   return (
     <Dialog title={t('Log in again')} open onClose={() => {}}>
-      <p className="second">{t('Your session has expired. Nothing that you have typed is lost.')}</p>
+      <p className="second">{t('Your session has expired. Your input is kept.')}</p>
       <Ways keepsPage>
         <LoginForm user={user ?? ''} />
       </Ways>
@@ -114,11 +114,11 @@ export function Setup() {
   };
   return (
     <Door
-      title={t('First administrator')}
-      about={t('Create the first administrator. The user name is nacos.')}
+      title={t('Initial setup')}
+      about={t('Create the first administrator. The username is nacos.')}
     >
       <Entrance action={t('Create administrator')} onDo={create}>
-        <Field name={t('Set-up code')} help={t('Every node prints it in its log.')}>
+        <Field name={t('Setup code')} help={t('Every node prints this code in its log.')}>
           <input name="code" className="mono" autoComplete="off" required autoFocus defaultValue={new URLSearchParams(location.hash.split('?')[1]).get('code') ?? ''} />
         </Field>
         <NewPassword name={t('Password')} isOwn />

@@ -29,9 +29,9 @@ function Intro() {
   return (
     <div className="pad stack" style={{ maxWidth: 720, gap: 20 }}>
       <p className="second">
-        {t('Keeps this cluster and another registry equal: configs, services and instances. Applications can then move one after the other, and still find each other.')}
+        {t('Keeps configs, services and instances in sync with another registry, so that you can migrate applications one at a time.')}
       </p>
-      <p>{t('Changes are copied in both directions, also into the other registry.')}</p>
+      <p>{t('Changes are synced in both directions, so the remote registry is also modified.')}</p>
       <Begin />
     </div>
   );
@@ -63,7 +63,7 @@ function Followed({ status }: { status: Status }) {
         {phase !== 'ending' && (
           <div className="row">
             <button type="button" className="button" onClick={() => setAsked('change')}>
-              {t('Change…')}
+              {t('Edit settings…')}
             </button>
             {!status.isRestored && (
               <button type="button" className="button" onClick={() => turn(phase === 'paused' ? 'resume' : 'pause')}>
@@ -81,7 +81,7 @@ function Followed({ status }: { status: Status }) {
       {status.lost.length + (status.instanceConflicts?.length ?? 0) > 0 && <Lost status={status} />}
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
       {asked === 'finish' && <Finish onClose={() => setAsked(null)} />}
-      <Dialog title={t('Change how it is followed')} open={asked === 'change'} onClose={() => setAsked(null)}>
+      <Dialog title={t('Sync settings')} open={asked === 'change'} onClose={() => setAsked(null)}>
         <Begin now={status} onDone={() => setAsked(null)} />
       </Dialog>
     </>
@@ -94,28 +94,28 @@ function Facts({ status }: { status: Status }) {
   const { phase, lagMs } = status;
   const state =
     phase === 'ending'
-      ? t('Ending: the copies are withdrawn')
+      ? t('Finishing: removing synced instances')
       : phase === 'paused'
-        ? t('Paused: nothing is copied, and existing copies stay')
+        ? t('Paused: synced data is kept but not updated')
         : status.error || status.standstillMs
           ? t('Interrupted')
           : lagMs === null
-            ? t('The first copy is under way')
+            ? t('Initial sync in progress')
             : status.differenceCount
-              ? t('The sides differ')
+              ? t('Out of sync')
               : status.isReadOnly
-                ? t('This cluster has read-only copies')
-                : t('Both sides are kept equal');
+                ? t('This cluster is a read-only replica')
+                : t('In sync');
   const facts: [string, string][] = [
-    [t('State'), state],
-    [t('Compared'), lagMs === null ? t('not yet') : t('{{seconds}} s ago', { seconds: Math.round(lagMs / 1_000) })],
-    [t('Equal configs'), status.configs.toLocaleString('en-US')],
-    [t('Instances registered there'), t('{{count}}, copied here: {{copies}}', { count: status.registeredThere, copies: status.copiesHere })],
+    [t('Status'), state],
+    [t('Last compared'), lagMs === null ? t('not yet') : t('{{seconds}} s ago', { seconds: Math.round(lagMs / 1_000) })],
+    [t('Configs in sync'), status.configs.toLocaleString('en-US')],
+    [t('Instances in the remote registry'), t('{{count}}, synced to this cluster: {{copies}}', { count: status.registeredThere, copies: status.copiesHere })],
   ];
   if (!status.isReadOnly) {
     facts.push(
-      [t('Instances registered here'), t('{{count}}, copied there: {{copies}}', { count: status.registeredHere, copies: status.copiesThere })],
-      [t('If a config was changed on both sides'), status.decides === 'ours' ? t('this cluster wins') : t('the other registry wins')],
+      [t('Instances in this cluster'), t('{{count}}, synced to the remote registry: {{copies}}', { count: status.registeredHere, copies: status.copiesThere })],
+      [t('Conflict resolution'), status.decides === 'ours' ? t('this cluster wins') : t('the remote registry wins')],
     );
   }
   if (status.namespaces.length > 0) facts.push([t('Namespaces'), inList(status.namespaces.map(nameOf))]);
@@ -137,7 +137,7 @@ function LeftOut({ all }: { all: string[] }) {
   if (all.length === 0) return null;
   return (
     <details className="bar">
-      <summary>{t('Never copied: {{count}}', { count: all.length })}</summary>
+      <summary>{t('Excluded from sync: {{count}}', { count: all.length })}</summary>
       <Reasons lines={all} />
     </details>
   );
@@ -153,72 +153,72 @@ function Problems({ status }: { status: Status }) {
     <div style={{ display: 'grid', gap: 2 }}>
       {status.displacedBy && (
         <div className="note warn" role="status">
-          <p>{t('Paused: the rnacos cluster {{id}} follows that registry now.', { id: status.displacedBy })}</p>
+          <p>{t('Paused: rnacos cluster {{id}} now syncs with that registry.', { id: status.displacedBy })}</p>
         </div>
       )}
       {status.isRestored && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{t('Paused: the other site is another cluster now, probably one from a backup.')}</strong> {t('This site may have the only newer data. Export it before you go on.')}
+            <strong>{t('Paused: the remote site has a different cluster ID, probably after a restore from a backup.')}</strong> {t('This site may have the only copy of newer data. Export it before you continue.')}
           </p>
           <button type="button" className="button danger" onClick={() => setAsks('accept')}>
-            {t('Follow it anyway…')}
+            {t('Sync anyway…')}
           </button>
         </div>
       )}
       {asks === 'accept' && (
-        <FormDialog title={t('Follow the restored site?')} action={t('Resume')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('resume'))}>
-          <p className="second">{t('Its configs replace those here, and newer ones are deleted. They stay in the history.')}</p>
+        <FormDialog title={t('Sync with the restored site?')} action={t('Resume')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('resume'))}>
+          <p className="second">{t('Its configs replace the local ones, and newer local configs are deleted. They remain in the history.')}</p>
         </FormDialog>
       )}
       {(status.differenceCount ?? 0) > 0 && (
         <div className="note bad" role="alert">
           <div>
-            <strong>{t('Applications get something else on the two sides: {{count}}', { count: status.differenceCount })}</strong>
+            <strong>{t('Differences between the registries: {{count}}', { count: status.differenceCount })}</strong>
             <Reasons lines={status.differences ?? []} />
           </div>
         </div>
       )}
       {!status.error && (status.standstillMs ?? 0) > 0 && (
         <div className="note bad" role="alert">
-          <p>{t('Copying has stood still for {{seconds}} s.', { seconds: Math.round((status.standstillMs ?? 0) / 1_000) })}</p>
+          <p>{t('Sync has stalled for {{seconds}} s.', { seconds: Math.round((status.standstillMs ?? 0) / 1_000) })}</p>
         </div>
       )}
       {status.error && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{status.needsOperator ? t('The other registry cannot be followed until this is mended.') : t('The other registry cannot be followed at the moment.')}</strong> {inOwnWords(status.error)}
+            <strong>{status.needsOperator ? t('Sync cannot continue until this is fixed.') : t('Sync is temporarily unavailable.')}</strong> {inOwnWords(status.error)}
           </p>
         </div>
       )}
       {status.isStale && (
         <div className="note warn" role="status">
-          <p>{t('The other registry does not answer: copies of its instances may be outdated.')}</p>
+          <p>{t('The remote registry is not responding. Its synced instances may be outdated.')}</p>
         </div>
       )}
       {unconfirmed > 0 && (
         <div className="note warn" role="alert">
           <p>
-            <strong>{t('More than half is missing on one side.')}</strong> {t('{{count}} configs and instances wait to be removed on the other side. Look at the other registry first.', { count: unconfirmed })}
+            <strong>{t('More than half of the data is missing on one side.')}</strong> {t('Deletion of {{count}} configs and instances needs confirmation. Check the remote registry first.', { count: unconfirmed })}
           </p>
           <button type="button" className="button danger" onClick={() => setAsks('remove')}>
-            {t('Remove them…')}
+            {t('Confirm deletions…')}
           </button>
         </div>
       )}
       {asks === 'remove' && (
-        <FormDialog title={t('Remove {{count}} configs and instances?', { count: unconfirmed })} action={t('Remove them')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('confirm', 'resume'))}>
-          <p className="second">{t('They are missing on one side, and are removed on the other one. Configs can be restored from their history.')}</p>
+        <FormDialog title={t('Delete {{count}} configs and instances?', { count: unconfirmed })} action={t('Confirm deletions')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('confirm', 'resume'))}>
+          <p className="second">{t('They are missing on one side and will be deleted on the other. Configs can be restored from their history.')}</p>
         </FormDialog>
       )}
       {waiting > 0 && (
         <div className="note" role="status">
-          <p>{t('{{count}} removals follow if the next list lacks the same.', { count: waiting })}</p>
+          <p>{t('{{count}} items will be deleted if still missing at the next sync.', { count: waiting })}</p>
         </div>
       )}
       {status.failures.length > 0 && (
         <details className="note warn">
-          <summary>{t('Not copied: {{count}}', { count: status.failures.length })}</summary>
+          <summary>{t('Failed to sync: {{count}}', { count: status.failures.length })}</summary>
           <ul className="bullets">
             {status.failures.map(failure => (
               <li key={failure}>{inOwnWords(failure)}</li>
@@ -237,7 +237,7 @@ function Lost({ status }: { status: Status }) {
   return (
     <>
       <div className="section">
-        <h2>{t('Changed on both sides')}</h2>
+        <h2>{t('Conflicts')}</h2>
         <div className="row">
           <button type="button" className="button" onClick={() => turn('dismiss')}>
             {t('Dismiss all')}
@@ -245,7 +245,7 @@ function Lost({ status }: { status: Status }) {
         </div>
       </div>
       <p className="pad second" style={{ paddingBlock: 0 }}>
-        {t('The text that has lost is in the history of the config.')}
+        {t('The overwritten version is in the history of the config.')}
       </p>
       <ul className="names">
         {status.lost.map(({ namespaceId, groupName, dataId }) => (

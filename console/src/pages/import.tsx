@@ -89,16 +89,16 @@ export function Import() {
   return (
     <div className="pad beside">
       <p className="second">
-        {t('Copies what another registry holds. Nothing changes there, and you can repeat it: what is equal is skipped.')} {t('To move applications one after the other, use')}{' '}
-        <Link to="/migration/following">{t('Following')}</Link>
+        {t('Copies data from another registry without changing the source. You can repeat the import; unchanged items are skipped.')} {t('To migrate applications one at a time, use')}{' '}
+        <Link to="/migration/following">{t('Live sync')}</Link>
       </p>
       <form className="stack" ref={form} onSubmit={submit} aria-label={t('Import')}>
         <Sources from={choices.from} onChoose={from => choose({ from, file: null })} />
         <Registry choices={choices} choose={choose} about={about} said={words} />
-        <Field name={t('What exists already and differs')}>
+        <Field name={t('If an item exists with different content')}>
           <select value={choices.policy} onChange={event => choose({ policy: event.target.value as Choices['policy'] })}>
-            <option value="SKIP">{t('stays as it is')}</option>
-            <option value="OVERWRITE">{t('is overwritten')}</option>
+            <option value="SKIP">{t('Skip')}</option>
+            <option value="OVERWRITE">{t('Overwrite')}</option>
           </select>
         </Field>
         <Field name={t('Only these namespaces')} help={t('IDs, separated by commas. Leave empty for all.')}>
@@ -169,7 +169,7 @@ function Registry({ choices, choose, about, said }: Fields) {
   const { t } = useTranslation();
   if (choices.from === 'file') {
     return (
-      <Field name={t('Transfer file')} help={t('The console of r-nacos exports it. For its SQLite file or data folder, use the command rnacos import r-nacos FILE.')} error={said}>
+      <Field name={t('Transfer file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>
         {/* With a key: a file field keeps no value from another field. */}
         <input key="file" type="file" required aria-invalid={about === 'address'} onChange={event => choose({ file: event.target.files?.[0] ?? null })} />
       </Field>
@@ -179,12 +179,12 @@ function Registry({ choices, choose, about, said }: Fields) {
   const loginError = about === 'login' ? said : '';
   return (
     <>
-      <Field name={t('Address')} help={t('Such as http://10.0.0.1:8848. The nodes of this cluster must reach it.')} error={about === 'address' ? said : ''}>
+      <Field name={t('Address')} help={t('For example, http://10.0.0.1:8848. It must be reachable from this cluster.')} error={about === 'address' ? said : ''}>
         <input className="mono" required inputMode="url" value={choices.url} aria-invalid={about === 'address'} onChange={event => choose({ url: event.target.value })} />
       </Field>
       {!isBackup && <Login {...choices} choose={choose} error={loginError} />}
       {choices.from === 'r-nacos' && (
-        <Field name={t('Backup token')} help={t('RNACOS_BACKUP_TOKEN of r-nacos. With it, users, history and descriptions come along, too.')} error={isBackup ? loginError : ''}>
+        <Field name={t('Backup token')} help={t('RNACOS_BACKUP_TOKEN of r-nacos. With this token, users, history and descriptions are also imported.')} error={isBackup ? loginError : ''}>
           <input type="password" autoComplete="off" value={choices.token} aria-invalid={isBackup && about === 'login'} onChange={event => choose({ token: event.target.value })} />
         </Field>
       )}

@@ -46,7 +46,7 @@ export function Machines() {
   const takeOut = async (some: MachineInstance[], seconds: number): Promise<void> => {
     try {
       await enable(some, false, seconds);
-      tell({ text: t('{{count}} instances were taken out.', { count: some.length }) });
+      tell({ text: t('Took {{count}} instances offline.', { count: some.length }) });
     } finally {
       await refresh();
     }
@@ -57,31 +57,31 @@ export function Machines() {
   };
   return (
     <>
-      <Head title={t('Machines')} about={t('Instances by address, over all services.')} />
+      <Head title={t('Machines')} about={t('Instances by IP address, across all services.')} />
       <div className="bar row" role="search">
         <div className="search">
-          <SearchField name="address" label={t('Address, or a part of it')} autoFocus />
+          <SearchField name="address" label={t('Full or partial IP address')} autoFocus />
         </div>
         <label className="pick">
           <input type="checkbox" checked={onlyOut} onChange={event => setFilters({ state: event.target.checked ? 'out' : '' })} />
-          {t('Only what is taken out of service')}
+          {t('Only offline instances')}
         </label>
       </div>
       {address === '' && !onlyOut ? (
-        <Empty title={t('Which machine?')} about={t('Enter an address to see which services run there, and to take the machine out of traffic before maintenance.')} />
+        <Empty title={t('Search for a machine')} about={t('Enter an IP address to see its services, or to take it offline for maintenance.')} />
       ) : (
         <Loaded
           query={query}
           empty={found =>
             found.length === 0 && (
-              <Empty title={!onlyOut ? t('Nothing is registered at {{address}}', { address }) : address ? t('Nothing is taken out of service at {{address}}', { address }) : t('Nothing is taken out of service')} />
+              <Empty title={!onlyOut ? t('No instances are registered at {{address}}', { address }) : address ? t('No offline instances at {{address}}', { address }) : t('No offline instances')} />
             )
           }
         >
           {found => (
             <>
               <table>
-                <Columns names={[t('Service'), t('Address'), t('State'), [t('Instances in service'), 'n no-phone'], [new Set(found.map(one => one.ip)).size > 1 ? t('Without them') : t('Without it'), 'n no-phone']]} />
+                <Columns names={[t('Service'), t('Address'), t('Status'), [t('Available instances'), 'n no-phone'], [new Set(found.map(one => one.ip)).size > 1 ? t('Without these') : t('Without this one'), 'n no-phone']]} />
                 <tbody>
                   {found.map(one => (
                     <tr key={idOf(one, one)}>
@@ -108,12 +108,12 @@ export function Machines() {
                 <span className="grow" />
                 {out.length > 0 && (
                   <button type="button" className="button" disabled={busy} onClick={() => void attempt(putAllBack)}>
-                    {t('Put {{count}} back', { count: out.length })}
+                    {t('Bring {{count}} online', { count: out.length })}
                   </button>
                 )}
                 {working.length > 0 && (
                   <button type="button" className="button danger" disabled={busy} onClick={() => setAsks(true)}>
-                    {t('Take {{count}} out…', { count: working.length })}
+                    {t('Take {{count}} offline…', { count: working.length })}
                   </button>
                 )}
               </div>

@@ -10,11 +10,11 @@ export function Migration() {
   const { tab } = useParams();
   const tabs = [
     { to: '/migration', name: t('Import') },
-    { to: '/migration/following', name: t('Following') },
+    { to: '/migration/following', name: t('Live sync') },
   ];
   return (
     <>
-      <Head title={t('Migration')} about={t('Move from Nacos or r-nacos to this cluster.')} />
+      <Head title={t('Migration')} about={t('Migrate from Nacos or r-nacos to this cluster.')} />
       <Tabs label={t('Migration')} tabs={tabs} />
       {tab === 'following' ? <Following /> : <Import />}
     </>

@@ -10,7 +10,7 @@ export function Outsider({ user, outsider }: { user: string; outsider: NonNullab
     <>
       <Head title={t('{{name}} has no permissions yet', { name: user })} />
       <p>{t('Ask an administrator for a role: {{names}}.', { names: inList(outsider.administrators) })}</p>
-      {outsider.lacksGroups && <p className="second">{t('The identity provider has not sent the claim “{{claim}}” with your groups.', { claim: outsider.missingClaim ?? '' })}</p>}
+      {outsider.lacksGroups && <p className="second">{t('The identity provider did not send the group claim “{{claim}}”.', { claim: outsider.missingClaim ?? '' })}</p>}
     </>
   );
 }

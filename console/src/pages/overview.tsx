@@ -51,15 +51,15 @@ function useWorst({ pageItems = [], troubled = 0, lost = [], lostCount = lost.le
   const out = pageItems.filter(isOut);
   const failing = troubled - out.length;
   const first = pageItems.find(one => !isOut(one));
-  if (down.length === 1) return t('{{name}} has no healthy instance', { name: down[0]!.name });
-  if (down.length === TROUBLED_MAX) return t('{{count}} or more services have no healthy instance', { count: down.length });
-  if (down.length > 1) return t('{{count}} services have no healthy instance', { count: down.length });
-  if (lostCount === 1) return t('{{name}} has lost its last instance', { name: lost[0]!.name });
-  if (lostCount > 1) return t('{{count}} services have lost their last instance', { count: lostCount });
-  if (failing === 1 && first) return t('{{name}} has failing instances', { name: first.name });
-  if (failing > 1) return t('{{count}} services have failing instances', { count: failing });
-  if (out.length > 1) return t('All instances of {{count}} services are taken out of service', { count: out.length });
-  return out.length === 1 ? t('All instances of {{name}} are taken out of service', { name: out[0]!.name }) : '';
+  if (down.length === 1) return t('{{name}} has no healthy instances', { name: down[0]!.name });
+  if (down.length === TROUBLED_MAX) return t('{{count}} or more services have no healthy instances', { count: down.length });
+  if (down.length > 1) return t('{{count}} services have no healthy instances', { count: down.length });
+  if (lostCount === 1) return t('{{name}} lost all instances', { name: lost[0]!.name });
+  if (lostCount > 1) return t('{{count}} services lost all instances', { count: lostCount });
+  if (failing === 1 && first) return t('{{name}} has unhealthy instances', { name: first.name });
+  if (failing > 1) return t('{{count}} services have unhealthy instances', { count: failing });
+  if (out.length > 1) return t('All instances of {{count}} services are offline', { count: out.length });
+  return out.length === 1 ? t('All instances of {{name}} are offline', { name: out[0]!.name }) : '';
 }
 
 export function Overview() {
@@ -93,8 +93,8 @@ export function Overview() {
   const isFine = (services.data || !seesServices) && isReady && !members.data?.some(one => !one.isReachable || one.space !== 'ample' || isStale(one));
   // Only administrators know more than the state of the services.
   const isRestWell = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
-  const fine = !isFine ? t('Overview') : isRestWell ? t('All is well') : isEmpty || !seesServices ? t('Overview') : t('No service has problems');
-  const title = lacksLeader ? t('There is no leader: writes are rejected') : reason ? t('Node {{node}} is not ready', { node: session.node }) : worst || fine;
+  const fine = !isFine ? t('Overview') : isRestWell ? t('All systems healthy') : isEmpty || !seesServices ? t('Overview') : t('All services are healthy');
+  const title = lacksLeader ? t('No leader: writes are rejected') : reason ? t('Node {{node}} is not ready', { node: session.node }) : worst || fine;
   const counts = [
     services.data && t('{{count}} services', { count: services.data.totalCount }),
     configs.data && t('{{count}} configs', { count: configs.data.totalCount }),
@@ -105,15 +105,15 @@ export function Overview() {
       <NamespaceName id={only.namespaceId} />{punct(', ')}{only.groupName}
     </>
   );
-  const totals = session.permissions && counts.length > 0 ? t('Only what you may read: {{counts}}', { counts: counts.join(punct(', ')) }) : counts.join(punct(', '));
-  const about = lacksLeader ? t('More than half of the nodes must respond. Start the missing ones.') : reason || place || totals;
+  const totals = session.permissions && counts.length > 0 ? t('Visible to you: {{counts}}', { counts: counts.join(punct(', ')) }) : counts.join(punct(', '));
+  const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || place || totals;
   if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return <NoRights />;
   return (
     <>
       <Head title={title} about={about}>
         {troubled.length > 0 && !reason && (
           <Link className="button main" to={only ? servicePath(only.namespaceId, only.groupName, only.name) : '/services?state=troubled'}>
-            {only ? t('Open the service') : t('Open the services')}
+            {only ? t('Open service') : t('Open services')}
           </Link>
         )}
       </Head>
@@ -121,7 +121,7 @@ export function Overview() {
       <LostServices lost={lost} count={lostCount} />
       {!only && <Troubled services={troubled} />}
       <JustBefore failing={only} lost={lost} />
-      <Missing query={services}>{t('The state of the services is unknown.')}</Missing>
+      <Missing query={services}>{t('Service status is unavailable.')}</Missing>
       {session.isAdministrator && (
         <>
           <FailingWebhooks query={hooks} />
@@ -167,9 +167,9 @@ function Open() {
   const { t } = useTranslation();
   return (
     <div className="note warn">
-      <p>{t('Anyone who can reach this server can read and change configs without a login.')}</p>
+      <p>{t('Anyone who can reach this server can read and change configs without logging in.')}</p>
       <Link className="button" to="/access/refused">
-        {t('Require logins…')}
+        {t('Enable authentication…')}
       </Link>
     </div>
   );
@@ -195,7 +195,7 @@ function Troubled({ services }: { services: ServiceHit[] }) {
           <span className="grow">
             <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>
             <span className="under">
-              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct(', ')}{t('{{healthy}} of {{all}} in service', { healthy: one.healthy, all: one.instances })}
+              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct(', ')}{t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}
             </span>
           </span>
         </li>
@@ -252,7 +252,7 @@ function FailingNodes() {
   const silent = members.data?.filter(one => !one.isReachable) ?? [];
   const full = members.data?.filter(one => one.isReachable && one.space !== 'ample') ?? [];
   const stale = members.data?.filter(isStale) ?? [];
-  if (members.error) return <Missing query={members}>{t('The state of the nodes is unknown.')}</Missing>;
+  if (members.error) return <Missing query={members}>{t('Node status is unavailable.')}</Missing>;
   if (silent.length === 0 && full.length === 0 && stale.length === 0) return null;
   return (
     <div className="note bad" role="alert">
@@ -262,7 +262,7 @@ function FailingNodes() {
         {full.length > 0 && <strong>{t('The disks of nodes {{nodes}} are almost full.', { count: full.length, nodes: inList(full.map(one => one.id)) })}</strong>}
       </p>
       <Link className="button" to="/cluster">
-        {t('Open the cluster')}
+        {t('Open cluster')}
       </Link>
     </div>
   );

@@ -23,10 +23,10 @@ export function Proposals() {
   const waiting = useWaiting();
   const shown = SHOWN.find(one => one === filter('show')) ?? '';
   const isShown = (one: Proposal): boolean => shown === 'all' || (shown === 'open' ? one.phase === 'open' : waiting.includes(one));
-  const names = { '': t('Waiting for you'), open: t('Open'), all: t('All') };
+  const names = { '': t('Needs your attention'), open: t('Open'), all: t('All') };
   return (
     <>
-      <Head title={t('Proposals')} about={t('Changes that others look at before they are published.')} />
+      <Head title={t('Proposals')} about={t('Changes that are reviewed or scheduled before they are published.')} />
       <div className="bar row">
         <fieldset className="segments">
           <legend className="hidden">{t('View')}</legend>
@@ -43,8 +43,8 @@ export function Proposals() {
         empty={found =>
           !found.some(isShown) && (
             <Empty
-              title={shown === '' ? t('Nothing waits for you') : shown === 'open' ? t('No proposal is open') : t('No proposals yet')}
-              about={t('Open a config and choose “Propose…” to have others look at a change.')}
+              title={shown === '' ? t('Nothing needs your attention') : shown === 'open' ? t('No open proposals') : t('No proposals yet')}
+              about={t('To request a review, edit a config and select “Propose or schedule…”.')}
             >
               {found.length > 0 && (
                 <button type="button" className="button" onClick={() => setFilters({ show: 'all' })}>
@@ -69,7 +69,7 @@ function Table({ all }: { all: Proposal[] }) {
     <>
       <table>
         <caption className="hidden">{t('Proposals')}</caption>
-        <Columns names={[t('What'), [t('Namespace'), 'no-phone'], t('State'), [t('Who'), 'no-phone']]} />
+        <Columns names={[t('Target'), [t('Namespace'), 'no-phone'], t('Status'), [t('User'), 'no-phone']]} />
         <tbody>
           {all.slice(from, from + SIZE).map(one => (
             <Row key={one.id} one={one} />

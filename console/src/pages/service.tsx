@@ -56,14 +56,14 @@ export function ServicePage() {
             <Link to="/services">{t('Services')}</Link> / <NamespaceName id={namespaceId} /> / {groupName}
           </>
         }
-        about={all.length > 0 && t('{{some}} of {{all}} instances take traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
+        about={all.length > 0 && t('{{some}} of {{all}} instances receive traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
       />
       <DnsName service={service} saysOff={tab === 'settings'} />
       <Tabs
         label={t('This service')}
         tabs={[
           { to: path, name: t('Instances') },
-          { to: `${path}/callers`, name: t('Who calls whom') },
+          { to: `${path}/callers`, name: t('Dependencies') },
           { to: `${path}/subscribers`, name: t('Subscribers') },
           { to: `${path}/changes`, name: t('Changes') },
           { to: `${path}/settings`, name: t('Settings') },
@@ -120,12 +120,12 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       </div>
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
-        <Columns names={[[t('Select'), 'hidden'], t('Address'), t('State'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
+        <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
         {places.map(([place, { site, cluster }]) => {
           const own = shown.filter(one => placeOf(one) === place);
           const some = own.filter(takesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
-          const told = t('{{some}} of {{all}} take traffic', { some, all: own.length });
+          const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
           return (
             <tbody key={place}>
               <tr className="group">
@@ -164,7 +164,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                           {t('Edit…')}
                         </button>{' '}
                         <button type="button" className="button" onClick={() => (one.enabled ? setTaking([one]) : void attempt(() => enable([{ ...one, ...service }], true).then(refresh)))}>
-                          {one.enabled ? t('Take out…') : t('Put back')}
+                          {one.enabled ? t('Take offline…') : t('Bring online')}
                         </button>
                       </>
                     )}
@@ -183,10 +183,10 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <strong>{t('{{count}} selected', { count: selected.length })}</strong>
             <span className="grow" />
             <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
-              {t('Put back')}
+              {t('Bring online')}
             </button>
             <button type="button" className="button danger" onClick={() => setTaking(selected)}>
-              {t('Take out…')}
+              {t('Take offline…')}
             </button>
           </>
         )}
@@ -194,8 +194,8 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
       {edited && <EditInstance service={service} instance={edited} now={all.find(one => id(one) === id(edited)) ?? edited} onClose={() => setEdited(null)} />}
       {taking && (
         <FormDialog
-          title={t('Take {{count}} instances out?', { count: taking.length })}
-          action={t('Take out')}
+          title={t('Take {{count}} instances offline?', { count: taking.length })}
+          action={t('Take offline')}
           danger
           onClose={() => setTaking(null)}
           onDo={async form => {
@@ -210,9 +210,9 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           <TimeOut />
           <p>
             {staying === 0 ? (
-              <strong className="bad">{t('No instance remains: callers of this service will get an empty list.')}</strong>
+              <strong className="bad">{t('No instances will remain. Callers of this service will get an empty list.')}</strong>
             ) : (
-              t('{{count}} other instances take over the traffic. The instances stay registered and can be put back.', { count: staying })
+              t('{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.', { count: staying })
             )}
           </p>
           <Noticed service={service} />
@@ -238,11 +238,11 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
         await refresh();
       }}
     >
-      <Field name={t('Weight')} help={t('Share of the traffic. 0 means no traffic.')}>
+      <Field name={t('Weight')} help={t('Relative share of traffic. 0 means no traffic.')}>
         <input name="weight" type="number" min={0} max={10000} step="any" defaultValue={instance.weight} required />
       </Field>
       <MetadataField metadata={instance.metadata} />
-      <p className="help">{t('What the instance has registered itself can be changed, but not removed: a deleted line comes back with the registered value.')}</p>
+      <p className="help">{t('Metadata registered by the instance can be overridden but not removed. Deleting a line restores the registered value.')}</p>
     </FormDialog>
   );
 }

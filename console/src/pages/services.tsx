@@ -69,7 +69,7 @@ export function Services() {
           <SearchField name="name" label={t('Name')} />
         </div>
         <div className="search">
-          <SearchField name="instance" label={t('Address of an instance')} />
+          <SearchField name="instance" label={t('Instance IP address')} />
         </div>
         <NamespaceFilter kind="naming" />
         <label className="pick">
@@ -87,8 +87,8 @@ export function Services() {
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={lost.length > 0 ? t('No other service matches') : troubled ? t('No service has problems') : isFiltered ? t('No service matches') : permissions ? t('There is no service that you may read') : t('No services yet')}
-              about={isFiltered ? t('All services that you can see were searched.') : t('A service appears when its first instance registers.')}
+              title={lost.length > 0 ? t('No other matching services') : troubled ? t('All services are healthy') : isFiltered ? t('No matching services') : permissions ? t('No services visible to you') : t('No services yet')}
+              about={isFiltered ? t('The search covers all services that you can read.') : t('A service appears when its first instance registers.')}
             />
           )
         }
@@ -97,12 +97,12 @@ export function Services() {
           <>
             <table>
               <caption className="hidden">{t('Services')}</caption>
-              <Columns names={[t('Name'), [t('Group'), 'no-phone'], [t('Namespace'), 'no-phone'], t('Instances in service'), [t('Subscribers'), 'n no-phone']]} />
+              <Columns names={[t('Name'), [t('Group'), 'no-phone'], [t('Namespace'), 'no-phone'], t('Available instances'), [t('Subscribers'), 'n no-phone']]} />
               <tbody>
                 {found.pageItems.map((one, at) => {
                   const down = one.failing > 0 || (one.healthy === 0 && one.instances > 0);
                   const healthy = t('{{healthy}} of {{all}}', { healthy: one.healthy, all: one.instances });
-                  const notes = [one.failing > 0 && t('{{count}} failing', { count: one.failing }), one.out > 0 && t('{{count}} taken out', { count: one.out })].filter(Boolean);
+                  const notes = [one.failing > 0 && t('{{count}} unhealthy', { count: one.failing }), one.out > 0 && t('{{count}} offline', { count: one.out })].filter(Boolean);
                   return (
                     <tr key={`${one.namespaceId}/${one.groupName}/${one.name}`}>
                       <th scope="row" className="clip">
@@ -128,7 +128,7 @@ export function Services() {
                             )}
                           </span>
                         )}
-                        {one.isProtected && <span className="tag">{t('protected: callers get all')}</span>}
+                        {one.isProtected && <span className="tag">{t('protection threshold reached: all instances are returned')}</span>}
                         {one.lacksDnsName && <span className="tag">{t('not reachable by DNS')}</span>}
                       </td>
                       <td className="n no-phone second">{told?.[at]?.subscribers}</td>

@@ -20,7 +20,7 @@ export function Settings() {
   const setAsks = (isOpen: boolean): void => setFilters({ change: isOpen ? 'password' : '' });
   return (
     <>
-      <Head title={t('Settings')} about={t('Language and spacing are stored in this browser.')} />
+      <Head title={t('Settings')} about={t('Language and row spacing are stored in this browser.')} />
       <div className="pad stack" style={{ maxWidth: 420 }}>
         <Field name={t('Language')}>
           <select value={i18n.language} onChange={event => speak(event.target.value as Language)}>

@@ -29,9 +29,9 @@ export function Stages() {
   const toggle = (id: string): void => setFilters({ stages: (stages.includes(id) ? stages.filter(one => one !== id) : [...stages, id]).join(',') || ',', show: '' });
   return (
     <>
-      <Head title={t('All stages')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Compare namespaces, and bring configs from one to another.')} />
+      <Head title={t('Compare namespaces')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Compare configs across namespaces, and promote them from one to another.')} />
       <fieldset className="bar row stages">
-        <legend className="hidden">{t('Namespaces, in the order of the columns')}</legend>
+        <legend className="hidden">{t('Namespaces, in column order')}</legend>
         {readable.map(({ namespace }) => (
           <label key={namespace} className="pick">
             <input type="checkbox" checked={stages.includes(namespace)} disabled={stages.length >= STAGES_MAX && !stages.includes(namespace)} onChange={() => toggle(namespace)} />
@@ -39,7 +39,7 @@ export function Stages() {
           </label>
         ))}
       </fieldset>
-      <Loaded query={namespaces}>{() => (stages.length < 2 ? <Empty title={t('Choose at least two namespaces')} about={t('Configs are compared by group and name.')} /> : <Compared stages={stages} />)}</Loaded>
+      <Loaded query={namespaces}>{() => (stages.length < 2 ? <Empty title={t('Select at least two namespaces')} about={t('Configs are matched by group and Data ID.')} /> : <Compared stages={stages} />)}</Loaded>
     </>
   );
 }
@@ -86,10 +86,10 @@ function Compared({ stages }: { stages: string[] }) {
   const bring = (rows: Row[], namespaceId: string, to: string): void => setBrought({ names: rows.map(({ groupName, dataId }) => ({ namespaceId, groupName, dataId })), to });
   const counts = query.data;
   const states = [
-    { name: 'unequal', text: t('Not the same'), count: counts?.unequal },
+    { name: 'unequal', text: t('Different or missing'), count: counts?.unequal },
     { name: 'differs', text: t('Different'), count: counts?.differing },
     { name: 'missing', text: t('Missing'), count: counts?.missing },
-    { name: 'same', text: t('Same'), count: counts?.same },
+    { name: 'same', text: t('Identical'), count: counts?.same },
     ...(counts?.unknown || state === 'unknown' ? [{ name: 'unknown', text: t('No access'), count: counts?.unknown }] : []),
   ];
   // Choosing the other end turns the way round.
@@ -110,10 +110,10 @@ function Compared({ stages }: { stages: string[] }) {
       <KeysOfBrowser stages={stages} />
       <div className="bar row" role="search">
         <div className="search">
-          <SearchField name="name" label={t('Name or group')} />
+          <SearchField name="name" label={t('Data ID or group')} />
         </div>
         <fieldset className="segments of-stages">
-          <legend className="hidden">{t('Which configs')}</legend>
+          <legend className="hidden">{t('Filter by status')}</legend>
           {states.map(({ name, text, count }) => (
             <label key={name}>
               <input type="radio" name="state" checked={state === name} onChange={() => setFilters({ state: name === 'unequal' ? '' : name, show: '' })} />
@@ -123,28 +123,28 @@ function Compared({ stages }: { stages: string[] }) {
         </fieldset>
         <label className="pick no-phone second">
           <input type="checkbox" checked={!!filter('ai')} onChange={event => setFilters({ ai: event.target.checked ? 'true' : '' })} />
-          {t('Also those that store AI entries')}
+          {t('Show AI registry configs')}
         </label>
       </div>
       <div className="bar row stages">
-        {pick(t('Publish from'), from, (id, now) => ({ from: id, to: id === now.to ? now.from : now.to }))}
-        {pick(t('Publish to'), to, (id, now) => ({ to: id, from: id === now.from ? now.to : filterNow('from') }))}
-        <span className="second no-phone">{t('Publishing copies texts of {{from}} to {{to}}. {{from}} stays as it is.', { from: place(from), to: place(to) })}</span>
+        {pick(t('Promote from'), from, (id, now) => ({ from: id, to: id === now.to ? now.from : now.to }))}
+        {pick(t('Promote to'), to, (id, now) => ({ to: id, from: id === now.from ? now.to : filterNow('from') }))}
+        <span className="second no-phone">{t('Promotion copies content from {{from}} to {{to}}. {{from}} is not changed.', { from: place(from), to: place(to) })}</span>
       </div>
       <Loaded
         query={query}
         empty={({ configs, same, unknown }) =>
           configs.totalCount === 0 &&
           (state === 'unequal' && same > 0 && !unknown ? (
-            <Empty title={t('Nothing differs')} about={t('{{count}} configs are the same everywhere.', { count: same, defaultValue_one: '1 config is the same everywhere.' })} />
+            <Empty title={t('No differences')} about={t('{{count}} configs are identical in all selected namespaces.', { count: same })} />
           ) : (
-            <Empty title={t('No such config')} about={t('Look under another heading, or choose other namespaces.')} />
+            <Empty title={t('No matching configs')} about={t('Try another filter, or select other namespaces.')} />
           ))
         }
       >
         {found => (
           <>
-            <p className="bar help">{t('In each row, the same letter means the same text. Letters and their colours do not say which text is right.')}</p>
+            <p className="bar help">{t('Within a row, the same letter means identical content.')}</p>
             <Table
               rows={found.configs.pageItems}
               stages={found.namespaces}
@@ -164,11 +164,11 @@ function Compared({ stages }: { stages: string[] }) {
           <div className="foot on" role="region" aria-label={t('Selected configs')}>
             <strong>{t('{{count}} selected', { count: chosen.size })}</strong>
             <button type="button" className="button plain" onClick={() => choose([...chosen.values()], false)}>
-              {t('Select none')}
+              {t('Clear selection')}
             </button>
             <span className="grow" />
             <button type="button" className="button main" onClick={() => bring([...chosen.values()], from, to)}>
-              {t('Publish to {{place}}…', { place: place(to) })}
+              {t('Promote to {{place}}…', { place: place(to) })}
             </button>
           </div>
         )}

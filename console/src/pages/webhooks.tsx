@@ -40,7 +40,7 @@ export function Webhooks() {
   const change = (work: Promise<unknown>): Promise<unknown> => work.then(refresh);
   return (
     <>
-      <Head title={t('Webhooks')} about={t('Tell a chat or another system about changes. Contents are never sent.')}>
+      <Head title={t('Webhooks')} about={t('Notify a chat or another system of changes. Config content is never sent.')}>
         {isAdministrator && (
           <button type="button" className="button main" onClick={() => setEdited('new')}>
             {t('New webhook')}
@@ -50,7 +50,7 @@ export function Webhooks() {
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No webhooks yet')} />}>
         {found => (
           <table>
-            <Columns names={[t('Name'), [t('Receiver'), 'no-phone'], t('State'), [t('Action'), 'hidden']]} />
+            <Columns names={[t('Name'), [t('Endpoint'), 'no-phone'], t('Status'), [t('Action'), 'hidden']]} />
             <tbody>
               {found.map(hook => (
                 <tr key={hook.number}>
@@ -72,24 +72,24 @@ export function Webhooks() {
                             {t('since')} <Time ms={hook.failingSinceMs} />
                           </span>
                         )}
-                        {!hook.isStopped && <span className="under">{t('It is tried again within 10 minutes. A test does not change this state.')}</span>}
+                        {!hook.isStopped && <span className="under">{t('Delivery is retried within 10 minutes. A test message does not change this status.')}</span>}
                       </>
                     )}
                     {hook.isOn && hook.isStopped && (
                       <>
                         {' '}
                         <button type="button" className="button" onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number })))}>
-                          {t('Send again')}
+                          {t('Retry now')}
                         </button>{' '}
                         <button type="button" className="button" onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number, skip: true })))}>
-                          {t('Continue from now')}
+                          {t('Skip backlog')}
                         </button>
                       </>
                     )}
                   </td>
                   <td className="n nowrap">
                     <button type="button" className="button" onClick={() => void attempt(() => post<Answered>(`${HOOKS}/test`, { number: hook.number }).then(setAnswered))}>
-                      {t('Test')}
+                      {t('Send test')}
                     </button>{' '}
                     <button type="button" className="button" onClick={() => setListed(hook)}>
                       {t('Deliveries')}
@@ -117,12 +117,12 @@ export function Webhooks() {
           onClose={() => setRemoved(null)}
           onDo={() => change(remove(HOOKS, { number: removed.number }))}
         >
-          <p className="second">{t('{{host}} is told of no more changes.', { host: removed.host })}</p>
+          <p className="second">{t('{{host}} will no longer be notified.', { host: removed.host })}</p>
         </FormDialog>
       )}
       {/* Only its button closes it: a stray click would lose the secret. */}
       <Dialog title={t('Copy the secret now')} open={secret !== ''} onClose={() => {}}>
-        <p className="second">{t('The receiver checks signatures with it. It will not be shown again.')}</p>
+        <p className="second">{t('The receiver uses it to verify signatures. It will not be shown again.')}</p>
         <code style={{ overflowWrap: 'anywhere', userSelect: 'all' }}>{secret}</code>
         <div className="row end">
           <CopyButton text={secret} />
@@ -131,7 +131,7 @@ export function Webhooks() {
           </button>
         </div>
       </Dialog>
-      <Dialog title={answered?.isAccepted ? t('The message was accepted') : t('The message was not accepted')} open={answered !== null} onClose={() => setAnswered(null)}>
+      <Dialog title={answered?.isAccepted ? t('Test message delivered') : t('Test message failed')} open={answered !== null} onClose={() => setAnswered(null)}>
         {answered?.error && <p className="bad">{inOwnWords(answered.error)}</p>}
         {answered?.answer && <CoveredText text={answered.answer} />}
         <div className="row end">

@@ -20,7 +20,7 @@ export const WhenCell = ({ ms }: { ms: number }) => (
 export function useWho(row: AuditRow): string {
   const { t } = useTranslation();
   if (!isByServer(row)) return row.user;
-  return row.action === 'proposal.publish' ? t('The server, at the given time') : t('The server');
+  return row.action === 'proposal.publish' ? t('Server (scheduled)') : t('Server');
 }
 
 /** Phones have no room for it, and name the user below the target. */

@@ -39,7 +39,7 @@ export function Failure({ failure, attempt, forget }: { failure: Failure; attemp
   return (
     <div className="note bad above" role="alert">
       <p>
-        <strong>{t('That did not work.')}</strong> {failure.why}
+        <strong>{t('The operation failed.')}</strong> {failure.why}
       </p>
       <button type="button" className="button" onClick={() => void attempt(failure.work)}>
         {t('Try again')}

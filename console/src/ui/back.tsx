@@ -25,7 +25,7 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
     return (
       <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>
         <Loaded query={query}>
-          {() => (isSame ? <Empty title={t('It has the text from before that change already')} /> : <Empty title={t('The history has no text to go back to')} />)}
+          {() => (isSame ? <Empty title={t('The config already has the content from before that change')} /> : <Empty title={t('The history has no earlier version')} />)}
         </Loaded>
         <div className="row end">
           <button type="button" className="button" onClick={onClose}>
@@ -37,8 +37,8 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
   }
   const { change, target, later, rights } = way;
   const goal = target
-    ? t('It goes back to the version of {{time}} by {{user}}', { time: exact(target.modifyTime, i18n.language), user: target.srcUser ?? target.srcIp ?? t('somebody') })
-    : t('It goes back to the oldest text that the history has');
+    ? t('Restores the version from {{time}} by {{user}}', { time: exact(target.modifyTime, i18n.language), user: target.srcUser ?? target.srcIp ?? t('another user') })
+    : t('Restores the oldest version in the history');
   return (
     <Release
       title={t('Roll back {{name}} in {{place}}?', facts)}
@@ -47,12 +47,12 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
       changes={[change]}
       allowed={rights}
       reason={t('Roll back {{name}}', facts)}
-      done={t('{{name}} in {{place}} was rolled back.', facts)}
+      done={t('Rolled back {{name}} in {{place}}.', facts)}
       onConflict={() => query.refetch()}
       onClose={onClose}
     >
-      <p>{change.after ? [goal, reasonInWords(target?.changeMessage)].filter(Boolean).join(punct(': ')) : t('The change has created this config, so it is deleted.')}</p>
-      {later > 0 && <p className="warn">{t('It was changed {{count}} times since then. These changes are taken back, too.', { count: later })}</p>}
+      <p>{change.after ? [goal, reasonInWords(target?.changeMessage)].filter(Boolean).join(punct(': ')) : t('That change created this config, so rolling back deletes it.')}</p>
+      {later > 0 && <p className="warn">{t('The {{count}} later changes are also reverted.', { count: later })}</p>}
     </Release>
   );
 }

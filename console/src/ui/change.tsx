@@ -72,7 +72,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
       <p className="second">
         {t(actOf(row))}{punct(': ')}<Time ms={row.atMs} />{punct(', ')}{row.user || row.address}{punct(', ')}<NamespaceName id={name.namespaceId} />{punct(', ')}{name.groupName}
       </p>
-      <Loaded query={query} empty={found => !found && <Empty title={t('The history no longer has this change')} />}>
+      <Loaded query={query} empty={found => !found && <Empty title={t('This change is no longer in the history')} />}>
         {found =>
           found && (
             <>
@@ -86,7 +86,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
       </Loaded>
       <div className="row end">
         <Link className="button" to={`${target.path}/history?${query.data?.search ?? ''}`} onClick={onClose}>
-          {t('Open its history')}
+          {t('Open history')}
         </Link>
         {canTakeBack && query.data && (
           <button type="button" className="button" onClick={() => setGoesBack(true)}>

@@ -262,7 +262,7 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
     const { doc } = edited.state;
     const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? covers : coversOf(older, doc, type);
     const kind = isShown ? null : type;
-    cover(edited, ofNewer, kind, { note: older.length > 0 ? t('value changed') : t('new value'), staysOpen });
+    cover(edited, ofNewer, kind, { note: older.length > 0 ? t('value changed') : t('added'), staysOpen });
     if (made instanceof MergeView) cover(made.a, ofOlder, kind, { note: doc.length > 0 ? t('value changed') : '' });
     else {
       const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
@@ -307,7 +307,7 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
       {[...compared.covers, ...sides].some(side => side.length > 0) && (
         <CoverBar isShown={isShown} onChange={show}>
           {changed > 0 && !isShown && before !== '' && after !== '' && (
-            <strong className="warn">{t('{{count}} covered values have changed.', { count: changed, defaultValue_one: '1 covered value has changed.' })}</strong>
+            <strong className="warn">{t('{{count}} masked values changed.', { count: changed })}</strong>
           )}
         </CoverBar>
       )}

@@ -45,7 +45,7 @@ export function Events({ all, caption, withEffect = false }: { all: Happening[];
     <>
       <table className="events">
         <caption className="hidden">{caption}</caption>
-        <Columns names={[t('When'), t('What'), [t('Who'), 'no-phone'], ...(withEffect ? [[t('Effect'), 'no-phone'] as [string, string]] : []), [t('Action'), 'hidden']]} />
+        <Columns names={[t('Time'), t('Target'), [t('User'), 'no-phone'], ...(withEffect ? [[t('Impact'), 'no-phone'] as [string, string]] : []), [t('Action'), 'hidden']]} />
         <tbody>
           {all.map(one =>
             one.act ? (
@@ -88,7 +88,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
       <td className="n nowrap">
         {target.config && (
           <button type="button" className="button" onClick={() => onAsk('difference')}>
-            {t('Difference')}
+            {t('Show diff')}
           </button>
         )}
         {canTakeBack && (
@@ -98,7 +98,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
         )}
         {target.versions && (
           <Link className="button" to={target.versions}>
-            {row.version ? t('Difference') : t('Versions')}
+            {row.version ? t('Show diff') : t('Versions')}
           </Link>
         )}
       </td>
@@ -125,12 +125,12 @@ function Reached({ name, atMs }: { name: ConfigName; atMs: number }) {
     retry: false,
   });
   if (!data || data.listening === 0) return null;
-  return <span className={data.current < data.listening ? 'warn' : undefined}>{t('{{current}} of {{all}} are up to date', { current: data.current, all: data.listening })}</span>;
+  return <span className={data.current < data.listening ? 'warn' : undefined}>{t('{{current}} of {{all}} listeners are up to date', { current: data.current, all: data.listening })}</span>;
 }
 
 function OfLogin({ login }: { login: Login }) {
   const { t } = useTranslation();
-  const events = { loggedIn: t('Logged in'), refused: t('Failed to log in'), lockedOut: t('Locked out') };
+  const events = { loggedIn: t('Logged in'), refused: t('Login failed'), lockedOut: t('Locked out') };
   return (
     <tr>
       <WhenCell ms={login.atMs} />
@@ -149,13 +149,13 @@ function OfLogin({ login }: { login: Login }) {
 function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: Silence; isBack: boolean; atMs: number }) {
   const { t } = useTranslation();
   const { node } = useSession();
-  const lost = silence.mayBeOlder ? t('Not responding to node {{node}}, perhaps since earlier', { node }) : t('Stopped responding to node {{node}}', { node });
+  const lost = silence.mayBeOlder ? t('Unreachable from node {{node}}, possibly since earlier', { node }) : t('Unreachable from node {{node}}', { node });
   return (
     <tr>
       <WhenCell ms={atMs} />
       <th scope="row">
         <Link to="/cluster">{t('Node {{id}}', { id: member.id })}</Link>
-        <span className={isBack ? 'under' : 'under bad'}>{isBack ? t('Responds again') : lost}</span>
+        <span className={isBack ? 'under' : 'under bad'}>{isBack ? t('Reachable again') : lost}</span>
       </th>
       <td className="no-phone second">–</td>
       <td className="no-phone" />
@@ -174,15 +174,15 @@ function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: num
           <Colons text={loss.name} dots />
         </Link>
         <span className={isBack ? 'under' : 'under bad'}>
-          {isBack ? t('Has an instance again') : t('Lost its last instance')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}
+          {isBack ? t('Instances recovered') : t('Lost all instances')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}
           {!isBack && loss.lastAddress && `${punct(', ')}${loss.lastAddress}`}
         </span>
       </th>
       <td className="no-phone second">–</td>
-      <td className={isBack || loss.subscribers === 0 ? 'no-phone second' : 'no-phone bad'}>{!isBack && loss.subscribers > 0 && t('{{count}} clients call it', { count: loss.subscribers })}</td>
+      <td className={isBack || loss.subscribers === 0 ? 'no-phone second' : 'no-phone bad'}>{!isBack && loss.subscribers > 0 && t('{{count}} callers', { count: loss.subscribers })}</td>
       <td className="n nowrap">
         <Link className="button" to={`${servicePath(loss.namespaceId, loss.groupName, loss.name)}/callers`}>
-          {t('Who calls it')}
+          {t('Show callers')}
         </Link>
       </td>
     </tr>

@@ -69,7 +69,7 @@ export function Frame({ children }: { children: ReactNode }) {
   /** The number is no part of the name of a link: it describes it. */
   const counted = (some: Entry[]) =>
     waiting > 0 && some.some(({ to }) => to === '/proposals')
-      ? { title: t('{{count}} proposals wait for you.', { count: waiting }), mark: <span className="waiting" aria-hidden="true">{waiting}</span> }
+      ? { title: t('{{count}} proposals need your attention.', { count: waiting }), mark: <span className="waiting" aria-hidden="true">{waiting}</span> }
       : {};
   const link = (one: Entry) => {
     const { title, mark } = counted([one]);
@@ -194,7 +194,7 @@ function Silence() {
   return (
     <div className="note bad above" role="alert">
       <p>
-        <strong>{t('Node {{node}} is not responding.', { node: session.node })}</strong> {t('What you have typed is kept. The page continues when the node is back.')}
+        <strong>{t('Node {{node}} is not responding.', { node: session.node })}</strong> {t('Your input is kept. The page resumes when the node is back.')}
       </p>
     </div>
   );

@@ -56,7 +56,7 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
       return `${t(actOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
     }
     if (!one.loss) return '';
-    return one.isBack ? t('{{name}} has an instance again', { name: one.loss.name }) : t('{{name}} has lost its last instance', { name: one.loss.name });
+    return one.isBack ? t('{{name}} recovered', { name: one.loss.name }) : t('{{name}} lost all instances', { name: one.loss.name });
   };
   const markOf = (pin: Pin<Happening>): Mark => {
     const changes = pin.rows.filter(one => one.act).length;

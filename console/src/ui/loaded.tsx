@@ -18,11 +18,11 @@ export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>
       {error && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('Not up to date.')}</strong> {t('This is the state of {{time}}.', { time: clock(new Date(query.dataUpdatedAt)) })}{' '}
+            <strong>{t('Data may be outdated.')}</strong> {t('Last updated at {{time}}.', { time: clock(new Date(query.dataUpdatedAt)) })}{' '}
             {error.message}
           </p>
           <button type="button" className="button" onClick={() => void query.refetch()}>
-            {t('Try now')}
+            {t('Retry')}
           </button>
         </div>
       )}
@@ -52,7 +52,7 @@ export function Missing({ query, children }: { query: UseQueryResult<unknown>; c
         <strong>{children}</strong> {query.error.message}
       </p>
       <button type="button" className="button" onClick={() => void query.refetch()}>
-        {t('Try now')}
+        {t('Retry')}
       </button>
     </div>
   );
@@ -61,7 +61,7 @@ export function Missing({ query, children }: { query: UseQueryResult<unknown>; c
 export function Failed({ error, again }: { error: Error; again?: () => void }) {
   const { t } = useTranslation();
   const refusal = error instanceof Refusal ? error : null;
-  const title = refusal?.isForbidden ? t('You cannot view this') : t('This could not be loaded');
+  const title = refusal?.isForbidden ? t('Access denied') : t('Failed to load');
   const help = refusal?.isForbidden ? t('An administrator can grant you permission under Access.') : error.message;
   return (
     <div className="empty" role="alert">
@@ -70,7 +70,7 @@ export function Failed({ error, again }: { error: Error; again?: () => void }) {
       {again && (
         <div className="row">
           <button type="button" className="button main" onClick={again}>
-            {t('Try now')}
+            {t('Retry')}
           </button>
         </div>
       )}

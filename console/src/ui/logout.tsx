@@ -37,7 +37,7 @@ export function LogOut({ user }: { user: string }) {
       </button>
       {drafts.length > 0 && (
         <FormDialog title={t('Log out and discard {{count}} drafts?', { count: drafts.length })} action={t('Discard and log out')} danger onClose={close} onDo={() => logOut(user)}>
-          <p className="second">{t('What you have not published is removed from this browser, so that the next user cannot read it.')}</p>
+          <p className="second">{t('Unpublished drafts are removed from this browser, so that the next user cannot read them.')}</p>
           <ul className="stack">
             {drafts.map(one => (
               <li key={configPath(one)}>

@@ -49,7 +49,7 @@ function TakeOutNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onCl
       onClose={onClose}
       onDo={async (some, seconds) => {
         await enable(some, false, seconds);
-        tell({ text: t('{{count}} instances were taken out.', { count: some.length }), undo: () => enable(some, true) });
+        tell({ text: t('Took {{count}} instances offline.', { count: some.length }), undo: () => enable(some, true) });
         await refresh();
       }}
     />
@@ -109,7 +109,7 @@ function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; on
         aria-autocomplete="list"
         aria-activedescendant={items.length > 0 ? `${id}-${at}` : undefined}
         aria-label={t('Search everything')}
-        placeholder={t('Name, text, address, or “roll back …”')}
+        placeholder={t('Name, content, IP address, or “roll back …”')}
         value={typed}
         onChange={event => setTyped(event.target.value)}
         onKeyDown={onKey}
@@ -132,7 +132,7 @@ function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; on
           </div>
         ))}
       </div>
-      {items.length === 0 && isDone && <p className="second">{t('Nothing was found.')}</p>}
+      {items.length === 0 && isDone && <p className="second">{t('No results.')}</p>}
     </Dialog>
   );
 }

@@ -191,7 +191,7 @@ export function FormDialog({
           </div>
         ) : state.leaves ? (
           <div className="row end" role="alert" key="leaves">
-            <span className="grow">{t('Discard what you have typed?')}</span>
+            <span className="grow">{t('Discard your changes?')}</span>
             <button type="button" className="button" autoFocus onClick={() => setState({ ...state, leaves: false })}>
               {t('Keep editing')}
             </button>

@@ -12,7 +12,7 @@ const NAMED_MAX = 3;
 export function useTitleOf(): (one: Proposal) => string {
   const { t } = useTranslation();
   const named = (names: string[]): string => (names.length > NAMED_MAX ? `${inList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}` : inList(names));
-  return one => reasonInWords(one.reason) || (one.rules ? t('Rules for approvals') : named(namesOf(one)));
+  return one => reasonInWords(one.reason) || (one.rules ? t('Approval rules') : named(namesOf(one)));
 }
 
 export function ProposalState({ proposal }: { proposal: Proposal }) {
@@ -20,13 +20,13 @@ export function ProposalState({ proposal }: { proposal: Proposal }) {
   const { phase, isOutdated, isApproved, error, given, needed, schedule } = proposal;
   const stateOf = (): [text: string, tone: string] => {
     if (phase === 'published') return [t('Published'), 'is-good'];
-    if (isHurried(proposal)) return [t('Published in an emergency'), 'is-good'];
+    if (isHurried(proposal)) return [t('Emergency publish'), 'is-good'];
     if (phase === 'rejected') return [t('Rejected'), 'is-bad'];
     if (phase === 'withdrawn') return [t('Withdrawn'), ''];
     if (isOutdated) return [t('Outdated'), 'is-bad'];
     if (!isApproved) return [t('{{given}} of {{needed}} approvals', { given, needed }), 'is-waiting'];
-    if (schedule) return [t('Waits for its time'), 'is-waiting'];
-    return error ? [t('Missed its time'), 'is-bad'] : [t('Can be published'), 'is-waiting'];
+    if (schedule) return [t('Scheduled'), 'is-waiting'];
+    return error ? [t('Schedule missed'), 'is-bad'] : [t('Ready to publish'), 'is-waiting'];
   };
   const [text, tone] = stateOf();
   return <span className={`tag phase ${tone}`}>{text}</span>;

@@ -20,7 +20,7 @@ export function usePutBack(): (all: Placed[]) => Promise<void> {
   return async all => {
     try {
       await enable(all, true);
-      tell({ text: t('Put back into service: {{machines}}', { machines: named(all.map(one => one.ip)) }), undo: () => takeOutAgain(all) });
+      tell({ text: t('Brought online: {{machines}}', { machines: named(all.map(one => one.ip)) }), undo: () => takeOutAgain(all) });
     } finally {
       await refresh();
     }

@@ -121,8 +121,8 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   // Under a rule, the obstacle is one for the proposal.
   const blocked = obstacle && !isConflict(obstacle) && way !== 'emergency' ? messageOf(obstacle) : '';
   const labels = {
-    now: isTrial ? t('Begin the trial') : isMistaken && !blocked ? t('Publish anyway') : action,
-    propose: hasTime && isSet(typed.when) && !needsOthers ? t('Publish at that time') : isMistaken && !blocked ? t('Propose anyway') : t('Propose'),
+    now: isTrial ? t('Start gray release') : isMistaken && !blocked ? t('Publish anyway') : action,
+    propose: hasTime && isSet(typed.when) && !needsOthers ? t('Schedule') : isMistaken && !blocked ? t('Propose anyway') : t('Propose'),
     emergency: t('Publish now'),
   };
   const isBarred = busy || !isReady || isLooking;
@@ -148,28 +148,28 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         <Preview changes={changes} mistakes={mistakes} />
         {dry !== undefined && preview?.(dry)}
         {!isMistaken && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(inOwnWords(warning))}</p>)}
-        {parts > 1 && <p className="warn">{t('This is too much for one moment, so it is made in {{parts}} parts.', { parts })}</p>}
+        {parts > 1 && <p className="warn">{t('This release is large and is published in {{parts}} batches.', { parts })}</p>}
         {step && (
           <label className="pick">
             <input type="checkbox" checked={isTrial} onChange={event => setIsTrial(event.target.checked)} />
-            {t('Try it on {{address}} first: {{reached}} of {{all}} clients', { ...step })}
+            {t('Gray release to {{address}} first ({{reached}} of {{all}} clients)', { ...step })}
           </label>
         )}
         {!onNext && (
-          <Field name={t('Why')} help={way === 'propose' ? t('Others see it before they approve.') : t('Shown in the history.')}>
+          <Field name={t('Change description')} help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}>
             <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
           </Field>
         )}
         {hasTime && <TimeField when={typed.when} onChange={when => setGiven({ ...given, when })} />}
         {way === 'emergency' && (
-          <Field name={t('Why nobody else can approve it')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
+          <Field name={t('Reason for skipping approval')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
             <input maxLength={300} required pattern=".*\S.*" autoFocus value={typed.emergency} onChange={event => setGiven({ ...given, emergency: event.target.value })} />
           </Field>
         )}
         {/* With keys: else React turns the clicked button into the one that submits, and the browser submits the form. */}
         {leaves ? (
           <div className="row end" role="alert" key="leaves">
-            <span className="grow">{t('Discard what you have typed?')}</span>
+            <span className="grow">{t('Discard your changes?')}</span>
             <button type="button" className="button" autoFocus onClick={() => setLeaves(false)}>
               {t('Keep editing')}
             </button>
@@ -187,18 +187,18 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             {needsOthers && !isRevision && (
               <p className={`whole ${hasFailed ? 'warn' : 'second'}`} role="status">
                 {way === 'emergency'
-                  ? t('It will be published at once, without an approval.')
+                  ? t('This is published immediately, without approval.')
                   : rights.write
-                    ? t('Others must approve it first, so it becomes a proposal.')
-                    : t('You may not publish this yourself, so it becomes a proposal.')}
+                    ? t('This change requires approval and is submitted as a proposal.')
+                    : t('You do not have write access, so this change is submitted as a proposal.')}
               </p>
             )}
             <button type="button" className="button" onClick={onClose}>
               {t('Cancel')}
             </button>
-            {way === 'now' && !blocked && !onNext && other('propose', t('Propose, or publish later…'))}
+            {way === 'now' && !blocked && !onNext && other('propose', t('Propose or schedule…'))}
             {way === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
-            {way === 'propose' && mayHurry && other('emergency', t('In an emergency…'), 'danger')}
+            {way === 'propose' && mayHurry && other('emergency', t('Emergency publish…'), 'danger')}
             {way === 'emergency' && other('usual', t('Propose instead'))}
             <button key="send" type="submit" className={`button ${way === 'emergency' || isMistaken || (danger && way === 'now') ? 'final' : 'main'}`} disabled={isBarred || blocked !== ''}>
               {labels[way]}
@@ -280,7 +280,7 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
     const isAboutRights = needsApproval(error) || (error instanceof Refusal && error.isForbidden);
     if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
     if (isAboutRights || isConflict(error)) lookAgain();
-    if (isConflict(error)) return t('Somebody has changed it meanwhile, so nothing was done. Look at it again.');
+    if (isConflict(error)) return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
     // The line about the rule says it, beside the buttons that apply now.
     return needsApproval(error) ? '' : messageOf(error);
   };

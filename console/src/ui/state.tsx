@@ -11,9 +11,9 @@ export function State({ one }: { one: Instance }) {
   const isChecked = one.ephemeral || !!one.check;
   return (
     <span className={isFailing ? 'bad' : 'second'}>
-      {!one.enabled ? t('Taken out') : !one.healthy ? t('Failing') : isChecked ? t('Healthy') : t('Not checked')}
+      {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('Not checked')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
-      {one.isKept && <span className="under warn">{t('kept: its connection through a proxy has ended')}</span>}
+      {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
       {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: inOwnWords(one.check.error), count: one.check.failures })}</span>}
       {isFailing && !one.check && !!one.lastBeatMs && (
         <span className="under">

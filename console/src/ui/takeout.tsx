@@ -20,13 +20,13 @@ export function TakeOut({ working, seconds, onClose, onDo }: Props) {
   const last = working.filter(one => one.healthy && one.others === 0);
   return (
     <FormDialog
-      title={t('Take {{count}} instances out?', { count: working.length })}
-      action={t('Take out')}
+      title={t('Take {{count}} instances offline?', { count: working.length })}
+      action={t('Take offline')}
       danger
       onClose={onClose}
       onDo={async form => {
         const some = form.get('keep') === 'on' ? working.filter(one => !last.includes(one)) : working;
-        if (some.length === 0) throw new Error(t('Each of them is the last instance of its service. Clear the tick to take them out.'));
+        if (some.length === 0) throw new Error(t('Each of these is the last instance of its service. Uncheck the option to take them offline.'));
         return onDo(some, secondsOf(form));
       }}
     >
@@ -36,7 +36,7 @@ export function TakeOut({ working, seconds, onClose, onDo }: Props) {
       <TimeOut seconds={seconds} />
       {last.length > 0 ? (
         <>
-          <p className="bad">{t('These services would have no instance left:')}</p>
+          <p className="bad">{t('These services would have no instances left:')}</p>
           <ul className="bullets">
             {[...new Set(last.map(one => one.serviceName))].map(name => (
               <li key={name}>{name}</li>
@@ -44,11 +44,11 @@ export function TakeOut({ working, seconds, onClose, onDo }: Props) {
           </ul>
           <label className="pick">
             <input type="checkbox" name="keep" defaultChecked />
-            {t('Keep their last instances in')}
+            {t('Keep the last instance online')}
           </label>
         </>
       ) : (
-        <p className="second">{t('Every service has other instances that take over the traffic.')}</p>
+        <p className="second">{t('Every service has other instances that will receive the traffic.')}</p>
       )}
     </FormDialog>
   );

@@ -5,9 +5,9 @@ import { Field } from './parts';
 export function TimeOut({ seconds }: { seconds?: number }) {
   const { t } = useTranslation();
   return (
-    <Field name={t('For how long')}>
+    <Field name={t('Duration')}>
       <select name="seconds" defaultValue={seconds ?? ''}>
-        <option value="">{t('until they are put back')}</option>
+        <option value="">{t('Until brought online')}</option>
         <option value="1800">{t('30 minutes')}</option>
         <option value="3600">{t('1 hour')}</option>
         <option value="7200">{t('2 hours')}</option>

@@ -49,7 +49,7 @@ export function Told({ told, tell, forget }: { told: Done; tell: (done: Done) =>
     setState({ busy: true, error: '' });
     try {
       await told.undo!();
-      tell({ text: t('It was taken back.') });
+      tell({ text: t('Reverted.') });
     } catch (error) {
       setState({ busy: false, error: messageOf(error) });
     } finally {

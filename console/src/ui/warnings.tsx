@@ -18,7 +18,7 @@ export function Warning() {
   return (
     <div className="note warn above" role="status">
       <p>
-        <strong>{t('Done, with a warning.')}</strong> {sentence(inOwnWords(warning.text))}
+        <strong>{t('Completed with a warning.')}</strong> {sentence(inOwnWords(warning.text))}
       </p>
       <button type="button" className="button plain" onClick={() => setWarning({ text: '', at: '' })}>
         {t('Close')}

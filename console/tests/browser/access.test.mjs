@@ -18,7 +18,7 @@ test('rights are given, looked at, and obeyed', async () => {
   await at.server.publish('shop.yaml', 'a: 1');
   const { page, wrong } = await visit(at, 'access');
   await page.getByRole('button', { name: 'New user' }).click();
-  await page.getByLabel('Name').last().fill('ann');
+  await page.getByRole('dialog').getByLabel('Username').fill('ann');
   await page.getByLabel('Password').fill(PASSWORD);
   await confirm(page, 'Create');
   await page.getByText('ann', { exact: true }).waitFor();
@@ -45,20 +45,20 @@ test('rights are given, looked at, and obeyed', async () => {
   await ann.page.getByRole('link', { name: 'both.yaml' }).waitFor();
   assert.equal(await ann.page.getByRole('link', { name: 'shop.yaml' }).count(), 0);
   await ann.page.getByRole('link', { name: 'both.yaml' }).click();
-  await ann.page.getByText('You may read this config, but not change it.').waitFor();
+  await ann.page.getByText('You have read-only access to this config.').waitFor();
   await ann.page.getByLabel('Content of both.yaml').click();
   await ann.page.keyboard.type('x');
   assert.equal(await ann.page.getByText('xa: 1').count(), 0);
   assert.equal(await ann.page.getByRole('button', { name: 'Publish' }).count(), 0);
   await go(ann.page, 'cluster');
-  await ann.page.getByText('You cannot view this').first().waitFor();
+  await ann.page.getByText('Access denied').first().waitFor();
   assert.equal(await ann.page.getByText('Add a node').count(), 0);
   await shoot(ann.page, 'refused');
   for (const path of ['access', 'clients/limits', 'access/roles', 'webhooks', 'access/tokens', 'backups']) {
     await go(ann.page, path);
     await ann.page.reload();
-    await ann.page.getByText('You cannot view this').waitFor();
-    assert.deepEqual(await ann.page.locator('main .button').allInnerTexts(), ['Try now'], path);
+    await ann.page.getByText('Access denied').waitFor();
+    assert.deepEqual(await ann.page.locator('main .button').allInnerTexts(), ['Retry'], path);
   }
   assert.equal(await ann.page.getByRole('checkbox').count(), 0);
 
@@ -67,7 +67,7 @@ test('rights are given, looked at, and obeyed', async () => {
   await page.getByRole('row', { name: /^readers.*\*:g:\*/ }).waitFor();
   await shoot(page, 'roles');
   await page.getByRole('button', { name: 'Remove…' }).click();
-  await page.getByRole('dialog').getByText('Applications are not affected until logins are required.').waitFor();
+  await page.getByRole('dialog').getByText('Applications are not affected until client authentication is enabled.').waitFor();
   await confirm(page, 'Remove');
   await page.getByText('*:g:*').waitFor({ state: 'detached' });
   assert.deepEqual(await listed('permission', 'role'), []);
@@ -86,7 +86,7 @@ test('a user gets another password and is deleted', async () => {
   await at.server.ask('POST', '/v3/auth/user', { username: 'bob', password: PASSWORD });
   const { page, wrong } = await visit(at, 'access?username=bob');
   const row = page.getByRole('row').filter({ hasText: 'bob' });
-  await row.getByRole('button', { name: 'New password…' }).click();
+  await row.getByRole('button', { name: 'Reset password…' }).click();
   const field = page.getByRole('textbox', { name: 'Password' });
   await field.fill('password');
   await page.getByRole('button', { name: 'Change password' }).click();
@@ -97,7 +97,7 @@ test('a user gets another password and is deleted', async () => {
 
   await row.getByRole('button', { name: 'Delete…' }).click();
   await confirm(page, 'Delete bob');
-  await page.getByText('No user matches').waitFor();
+  await page.getByText('No matching users').waitFor();
   assert.ok(!(await listed('user', 'username')).includes('bob'));
   assert.deepEqual(wrong, []);
 });
@@ -110,9 +110,9 @@ test('people change their own password, and stay logged in', async () => {
   await page.getByRole('button', { name: 'Change your password…' }).click();
   await page.getByLabel('Current password').fill('not this one');
   await page.getByLabel('New password').fill('battery staple');
-  await page.getByLabel('Type it again').fill('battery staple');
+  await page.getByLabel('Confirm password').fill('battery staple');
   await page.getByRole('button', { name: 'Change password' }).click();
-  await page.getByText('The current password is wrong.').waitFor();
+  await page.getByText('The current password is incorrect.').waitFor();
   await page.getByLabel('Current password').fill(PASSWORD);
   await confirm(page, 'Change password');
   await page.reload();
@@ -155,17 +155,17 @@ test('logins are required of applications, and no longer', async () => {
   // The read above is on the list.
   await page.getByRole('row').filter({ hasText: '127.0.0.1' }).first().waitFor();
   await shoot(page, 'who-is-refused');
-  await page.getByRole('button', { name: 'Require logins…' }).click();
-  await dialog.getByRole('button', { name: 'Require logins' }).click();
+  await page.getByRole('button', { name: 'Enable authentication…' }).click();
+  await dialog.getByRole('button', { name: 'Enable authentication' }).click();
   await dialog.getByRole('alert').waitFor();
   assert.equal(await at.server.read('open.txt'), 'hello');
   await dialog.getByLabel('Also reject the clients on this list').check();
-  await confirm(page, 'Require logins');
-  await page.getByText('Applications must log in.').waitFor();
+  await confirm(page, 'Enable authentication');
+  await page.getByText('Client authentication is enabled.').waitFor();
   assert.notEqual(await at.server.read('open.txt'), 'hello');
-  await page.getByRole('button', { name: 'Stop requiring logins…' }).click();
-  await confirm(page, 'Stop requiring logins');
-  await page.getByText('Anyone who can reach this server can read and change configs without a login.').waitFor();
+  await page.getByRole('button', { name: 'Disable authentication…' }).click();
+  await confirm(page, 'Disable authentication');
+  await page.getByText('Anyone who can reach this server can read and change configs without logging in.').waitFor();
   assert.equal(await at.server.read('open.txt'), 'hello');
   assert.deepEqual(wrong, []);
 });
@@ -180,7 +180,7 @@ test('a role for several users: each of them is told', async () => {
   await dialog.getByRole('button', { name: 'Assign' }).click();
   const told = dialog.getByRole('alert').getByRole('listitem');
   await told.first().waitFor();
-  assert.deepEqual(await told.allInnerTexts(), ['carol: assigned', 'nobody-here: There is no user “nobody-here”.']);
+  assert.deepEqual(await told.allInnerTexts(), ['carol: assigned', 'nobody-here: User “nobody-here” does not exist.']);
   assert.ok((await listed('role', 'role', 'username')).includes('night carol'));
   assert.deepEqual(wrong, []);
 });
@@ -191,9 +191,9 @@ test('a role is created by its first permission, for a user', async () => {
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Add a permission', exact: true }).click();
   await dialog.getByLabel(/^Role/).fill('painters');
-  await dialog.getByLabel(/^First user with this role/).and(page.locator(':required')).fill('dora');
+  await dialog.getByLabel(/^First member of this role/).and(page.locator(':required')).fill('dora');
   await dialog.getByLabel('Group').fill('no group of AI');
-  await dialog.getByLabel('Kind').selectOption('ai');
+  await dialog.getByLabel('Resource type').selectOption('ai');
   await shoot(page, 'new-role');
   await confirm(page, 'Add permission');
   await page.getByRole('row').filter({ hasText: 'painters' }).waitFor();

@@ -14,10 +14,10 @@ releasing('a change is found by its pin, and taken back', async () => {
   const lost = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'payment', subscribers: 12 };
   await page.route('**/v3/console/rnacos/services/lost?*', route => route.fulfill({ json: { code: 0, data: [{ ...lost, atMs: Date.now() - 20 * 60_000, endMs: Date.now() - 10 * 60_000 }] } }));
   await page.reload();
-  await page.getByRole('link', { name: 'What happened' }).click();
+  await page.getByRole('link', { name: 'Timeline' }).click();
   await page.getByRole('heading', { name: 'Activity', level: 1 }).waitFor();
-  await page.getByText('12 clients call it').waitFor();
-  await page.getByText('Has an instance again').waitFor();
+  await page.getByText('12 callers').waitFor();
+  await page.getByText('Instances recovered').waitFor();
   await page.getByText('For the sale').waitFor();
   await isAccessible(page);
   await looksRight(page, 'happened');
@@ -27,14 +27,14 @@ releasing('a change is found by its pin, and taken back', async () => {
   await page.getByText('For the sale').waitFor({ state: 'detached' });
   await page.getByRole('radio', { name: 'Last hour' }).click();
   const row = page.getByRole('row').filter({ hasText: 'For the sale' });
-  await row.getByRole('button', { name: 'Difference' }).click();
+  await row.getByRole('button', { name: 'Show diff' }).click();
   await page.getByRole('dialog').getByText('size: 20').waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Roll back…' }).click();
-  await page.getByText(/^It goes back to the version of .* by nacos/).waitFor();
+  await page.getByText(/^Restores the version from .* by nacos/).waitFor();
   await release(page, 'Roll back shop.yaml');
   await until('the old text is back', async () => (await at.server.read('shop.yaml')) === 'size: 10');
   await page.getByLabel('Name, address or reason').fill('no such thing');
-  await page.getByText('No event matches “no such thing”').waitFor();
+  await page.getByText('No events match “no such thing”').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -56,7 +56,7 @@ test('Activity shows what a change was, and only the time that is asked for', as
   const { page, wrong } = await visit(at, 'activity?part=changed.yaml');
   const rows = page.getByRole('rowheader', { name: /changed\.yaml/ });
   await rows.nth(1).waitFor();
-  await page.getByRole('button', { name: 'Difference' }).first().click();
+  await page.getByRole('button', { name: 'Show diff' }).first().click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText('size: 10').waitFor();
   await dialog.getByText('size: 20').waitFor();
@@ -67,7 +67,7 @@ test('Activity shows what a change was, and only the time that is asked for', as
   await rows.nth(1).waitFor();
   const hour = 3_600_000;
   await go(page, `activity?part=changed.yaml&from=${Date.now() - 2 * hour}&to=${Date.now() - hour}`);
-  await page.getByText('No entry matches').waitFor();
+  await page.getByText('No matching events').waitFor();
   await page.getByLabel('Until', { exact: true }).fill('');
   await rows.first().waitFor();
   await rows.first().getByRole('link').click();
@@ -82,12 +82,12 @@ test('a change is found from Activity in the history of its config', async () =>
   // The version before the first one that is tried stands on the next page of the history.
   for (const [place, size] of [[29, 4], [30, 3], [0, 33]]) {
     await go(page, 'activity?part=undone.yaml');
-    await page.getByRole('button', { name: 'Difference' }).nth(place).click();
+    await page.getByRole('button', { name: 'Show diff' }).nth(place).click();
     await dialog.getByText(`size: ${size}`, { exact: true }).waitFor();
-    await dialog.getByRole('link', { name: 'Open its history' }).click();
+    await dialog.getByRole('link', { name: 'Open history' }).click();
     await page.getByLabel(/^Older: /).getByText(`size: ${size - 1}`, { exact: true }).waitFor();
     await page.getByLabel(/^Newer: /).getByText(`size: ${size}`, { exact: true }).waitFor();
-    await page.getByRole('button', { name: size === 33 ? /^Undo this change: / : /^Undo this and all later changes: / }).waitFor();
+    await page.getByRole('button', { name: size === 33 ? /^Revert this change: / : /^Revert this and all later changes: / }).waitFor();
   }
   assert.deepEqual(wrong, []);
 });
@@ -142,9 +142,9 @@ test('everybody has Activity, with what they may read; emergencies and settings 
   const change = { namespaceId: 'prod', groupName: 'DEFAULT_GROUP', dataId: 'pay.yaml', type: 'yaml', content: 'password: second-secret\nsize: 2', emergencyReason: 'Checkout is down' };
   assert.equal((await at.server.call('POST', '/v3/console/cs/config', change, { accessToken })).status, 200);
   await page.reload();
-  const emergency = page.getByRole('row', { name: /pay\.yaml.*Emergency.*Published in an emergency.*Checkout is down/ });
+  const emergency = page.getByRole('row', { name: /pay\.yaml.*Emergency.*Emergency publish.*Checkout is down/ });
   await emergency.waitFor();
-  await page.getByRole('row', { name: /Production.*Syntax check changed, syntax errors are refused/ }).waitFor();
+  await page.getByRole('row', { name: /Production.*Syntax check changed, syntax errors are rejected/ }).waitFor();
   assert.doesNotMatch(await page.locator('table').innerText(), /closed\.yaml|User created|Role assigned|syntax:prod/);
   await page.getByRole('radio', { name: 'Last hour' }).click();
   await page.locator('.pins a').first().waitFor({ state: 'attached' });
@@ -153,7 +153,7 @@ test('everybody has Activity, with what they may read; emergencies and settings 
   await shoot(page, 'activity-oncall');
   await page.getByLabel('Only emergencies').click();
   await until('only the emergency is left', async () => (await page.locator('tbody tr').count()) === 1);
-  await emergency.getByRole('button', { name: 'Difference' }).click();
+  await emergency.getByRole('button', { name: 'Show diff' }).click();
   await page.getByRole('dialog').getByText('size: 2').waitFor();
   assert.doesNotMatch(await page.getByRole('dialog').innerText(), /-secret/);
   await page.keyboard.press('Escape');
@@ -163,22 +163,22 @@ test('everybody has Activity, with what they may read; emergencies and settings 
   await page.getByRole('row', { name: /Service created/ }).waitFor();
   await at.server.register('pay', '10.9.0.1', { namespaceId: 'prod', healthy: false });
   await go(page, '');
-  await page.getByText('was changed just before, by oncall.').waitFor();
+  await page.getByText('was changed by oncall just before the failure.').waitFor();
   assert.deepEqual([...wrong, ...refused], []);
 
   const reader = await asUser('reader', [['prod:*:*', 'r']]);
-  await reader.page.getByRole('button', { name: 'Difference' }).first().waitFor();
+  await reader.page.getByRole('button', { name: 'Show diff' }).first().waitFor();
   assert.equal(await reader.page.getByRole('button', { name: 'Roll back…' }).count(), 0);
 });
 
 test('administrators see failed logins among the changes, and all logins by themselves', async () => {
   await at.server.call('POST', '/nacos/v1/auth/login', { username: 'nobody', password: 'wrong' });
   const { page, wrong } = await visit(at, 'activity');
-  await page.getByRole('row', { name: /nobody.*Failed to log in/ }).waitFor();
+  await page.getByRole('row', { name: /nobody.*Login failed/ }).waitFor();
   assert.equal(await page.getByRole('row', { name: /Logged in/ }).count(), 0);
-  await page.getByLabel('Kind').selectOption({ label: 'Logins' });
+  await page.getByLabel('Category').selectOption({ label: 'Logins' });
   await page.getByRole('row', { name: /nacos.*Logged in/ }).first().waitFor();
-  assert.equal(await page.getByRole('button', { name: 'Difference' }).count(), 0);
+  assert.equal(await page.getByRole('button', { name: 'Show diff' }).count(), 0);
   assert.deepEqual(wrong, []);
 });
 
@@ -191,7 +191,7 @@ test('a release of an MCP server is one row, and the palette finds it instead of
   assert.equal(await page.locator('tbody tr').count(), 2);
   await page.keyboard.press('Control+k');
   await page.getByRole('dialog').getByRole('combobox').fill('mcp-server');
-  await page.getByRole('option', { name: 'Configs named “mcp-server”' }).waitFor();
+  await page.getByRole('option', { name: 'Data ID “mcp-server”' }).waitFor();
   await page.locator('.hits[aria-busy=false]').waitFor();
   assert.equal(await page.getByRole('group', { name: 'Configs', exact: true }).count(), 0);
   await page.getByRole('dialog').getByRole('combobox').fill('weath');
@@ -219,7 +219,7 @@ test('an AI row without a version leads to the versions, and an undo names no st
   await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'tagged', version: '1.0.0', template: 'Hello' });
   await at.server.ask('PUT', '/v3/console/ai/prompt/description', { promptKey: 'tagged', description: 'Greets' });
   const { page, wrong } = await visit(at, 'activity?part=tagged');
-  await page.getByRole('row', { name: /tagged 1\.0\.0/ }).getByRole('link', { name: 'Difference' }).waitFor();
+  await page.getByRole('row', { name: /tagged 1\.0\.0/ }).getByRole('link', { name: 'Show diff' }).waitFor();
   await page.getByRole('row').filter({ hasNotText: '1.0.0' }).getByRole('link', { name: 'Versions' }).waitFor();
 
   const server = version => ({ namespaceId: 'public', serverSpecification: JSON.stringify({ name: 'tides', protocol: 'stdio', versionDetail: { version, is_latest: true } }) });
@@ -233,7 +233,7 @@ test('an AI row without a version leads to the versions, and an undo names no st
   await at.server.addUser('approver-of-tides');
   await at.server.guard('public');
   await undo.click();
-  await page.getByRole('dialog').getByText('will be as it was before').waitFor();
+  await page.getByRole('dialog').getByText('will return to its previous state').waitFor();
   assert.doesNotMatch(await page.getByRole('dialog').innerText(), /[\da-f]{8}-[\da-f]{4}/);
   assert.deepEqual(wrong, []);
 });

@@ -36,8 +36,8 @@ test('callers, the service, and what it calls stand side by side', async () => {
   await go(page, 'service/public/DEFAULT_GROUP/payment/callers');
   for (const name of ['order', 'bank', 'order.yaml']) await page.getByRole('link', { name, exact: true }).waitFor();
   await page.getByText('connection refused, 3 times').waitFor();
-  await page.getByText('Several processes run at these addresses.').waitFor();
-  await page.getByText(/was changed .* before, by nacos/).waitFor();
+  await page.getByText('Multiple processes run at these addresses.').waitFor();
+  await page.getByText(/was changed by nacos .* before the failure/).waitFor();
   await isAccessible(page);
   await looksRight(page, 'callers');
   await shoot(page, 'callers');
@@ -49,8 +49,8 @@ test('callers, the service, and what it calls stand side by side', async () => {
   await page.keyboard.press('Escape');
   await page.setViewportSize({ width: 1280, height: 800 });
   await go(page, 'service/public/DEFAULT_GROUP/payment');
-  await page.getByRole('button', { name: 'Take out…' }).click();
-  await page.getByText('13 clients call it: order, 10.0.0.9').waitFor();
+  await page.getByRole('button', { name: 'Take offline…' }).click();
+  await page.getByText('Called by 13 clients: order, 10.0.0.9').waitFor();
   assert.deepEqual(wrong, []);
 });
 

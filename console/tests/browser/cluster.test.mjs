@@ -7,7 +7,7 @@ const at = setUp({ nodes: 3 });
 
 const members = async () => at.server.ask('GET', '/v3/console/rnacos/members');
 const leader = async () => (await members()).find(one => one.role === 'leader')?.id;
-const allAnswer = page => page.getByText(`All ${at.nodes.length} nodes respond.`).waitFor({ timeout: 30_000 });
+const allAnswer = page => page.getByText(`All ${at.nodes.length} nodes are reachable.`).waitFor({ timeout: 30_000 });
 
 /** Gives a node the lead, so that a test knows which of them it takes away. */
 const lead = async id => {
@@ -20,9 +20,9 @@ test('the lead is handed over', async () => {
   const { page, wrong } = await visit(at, 'cluster');
   await allAnswer(page);
   const row = page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) });
-  await row.getByRole('button', { name: 'Make leader…' }).click();
-  await confirm(page, 'Make leader');
-  await row.getByText('leader', { exact: true }).waitFor();
+  await row.getByRole('button', { name: 'Transfer leadership…' }).click();
+  await confirm(page, 'Transfer leadership');
+  await row.getByText('Leader', { exact: true }).waitFor();
   assert.equal(await leader(), 2);
   await isAccessible(page);
   await shoot(page, 'cluster');
@@ -33,13 +33,13 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   const dead = at.nodes[2];
   await lead(3);
   const { page, wrong } = await visit(at, '');
-  await page.getByRole('heading', { name: /Overview|No service has problems/ }).waitFor();
+  await page.getByRole('heading', { name: /Overview|All services are healthy/ }).waitFor();
   await dead.end('SIGKILL');
   await page.getByText('Node 3 is not responding.').waitFor({ timeout: 20_000 });
   await shoot(page, 'node-dead');
-  await page.getByRole('link', { name: 'Open the cluster' }).click();
-  await page.getByText('2 of 3 nodes respond.').waitFor();
-  await page.getByRole('row', { name: /\(gRPC\).*not responding.*no connection since/ }).waitFor();
+  await page.getByRole('link', { name: 'Open cluster' }).click();
+  await page.getByText('2 of 3 nodes are reachable.').waitFor();
+  await page.getByRole('row', { name: /\(gRPC\).*not responding.*unreachable since/ }).waitFor();
   await page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) }).getByRole('button', { name: 'Remove…' }).click();
   await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
   await page.getByRole('button', { name: 'Cancel' }).click();
@@ -47,7 +47,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   // The leader was killed; the two others have chosen another one, and take writes.
   await go(page, 'configs');
   await page.getByRole('button', { name: 'New config' }).first().click();
-  await page.getByRole('dialog').getByLabel(/^Name(?!space)/).fill('written.txt');
+  await page.getByRole('dialog').getByLabel('Data ID').fill('written.txt');
   await page.getByRole('dialog').getByLabel('Type').selectOption('text');
   await page.getByRole('button', { name: 'Continue' }).click();
   await page.getByLabel('Content of written.txt').click();
@@ -57,16 +57,16 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   assert.equal(await at.nodes[1].read('written.txt'), 'by two of three');
 
   await go(page, 'clients');
-  await page.getByText('The clients of node 3 are missing because it did not respond.').waitFor();
+  await page.getByText('Clients of node 3 are not listed because it did not respond.').waitFor();
   await go(page, 'activity');
-  await page.getByRole('row', { name: /Node 3.*Stopped responding to node 1/ }).waitFor();
+  await page.getByRole('row', { name: /Node 3.*Unreachable from node 1/ }).waitFor();
   await until('the silence is long enough to be kept', async () => Date.now() - (await members())[2].silences.at(-1).fromMs > 5_000);
   await dead.start();
   await go(page, 'cluster');
   await allAnswer(page);
   await until('the silence has ended', async () => (await members())[2].silences.at(-1).toMs);
   await go(page, 'activity?kind=administration');
-  await page.getByRole('row', { name: /Node 3.*Responds again/ }).waitFor();
+  await page.getByRole('row', { name: /Node 3.*Reachable again/ }).waitFor();
   await until('node 3 has what was written without it', async () => (await dead.read('written.txt')) === 'by two of three');
   assert.deepEqual(wrong, []);
 });
@@ -82,7 +82,7 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   await page.getByText('Your draft is kept.').waitFor({ timeout: 20_000 });
   await shoot(page, 'no-majority');
   const overview = await visit(at, '');
-  await overview.page.getByRole('heading', { name: 'There is no leader: writes are rejected' }).waitFor();
+  await overview.page.getByRole('heading', { name: 'No leader: writes are rejected' }).waitFor();
   await overview.page.getByText('Node 1 may have stale data.').waitFor({ timeout: 30_000 });
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
@@ -91,7 +91,7 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('majority.txt'), 'before and after');
-  await overview.page.getByRole('heading', { name: 'No service has problems' }).waitFor();
+  await overview.page.getByRole('heading', { name: 'All services are healthy' }).waitFor();
   assert.deepEqual([...wrong, ...overview.wrong], []);
 });
 
@@ -102,7 +102,7 @@ test('the node of the page dies and comes back: the page tells it, keeps what wa
   await page.getByLabel('Content of own.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and after');
-  await page.getByLabel('Why').fill('the node was away');
+  await page.getByLabel('Change description').fill('the node was away');
   await other.page.getByRole('button', { name: 'New namespace' }).click();
   const dialog = other.page.getByRole('dialog');
   await dialog.getByLabel('Name', { exact: true }).fill('Typed before');
@@ -118,7 +118,7 @@ test('the node of the page dies and comes back: the page tells it, keeps what wa
 
   await at.server.start();
   await page.getByText(silent).waitFor({ state: 'detached', timeout: 30_000 });
-  assert.equal(await page.getByLabel('Why').inputValue(), 'the node was away');
+  assert.equal(await page.getByLabel('Change description').inputValue(), 'the node was away');
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('own.txt'), 'before and after');

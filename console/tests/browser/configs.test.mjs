@@ -10,12 +10,12 @@ releasing('a config is written, published, found by its content, changed, rolled
   const { page, wrong } = await visit(at, 'configs');
   const read = () => at.server.read('shop.yaml');
   await page.getByRole('button', { name: 'New config' }).first().click();
-  await page.getByLabel('Name').last().fill('shop.yaml');
+  await page.getByRole('dialog').getByLabel('Data ID').fill('shop.yaml');
   await page.getByRole('button', { name: 'Continue' }).click();
   const editor = page.getByLabel('Content of shop.yaml');
   await page.locator('.cm-content:focus').waitFor();
   await page.keyboard.type('# orders\nurl: jdbc:mysql://10.2.0.9/shop\nsize: 20');
-  await page.getByLabel('Why').fill('first try');
+  await page.getByLabel('Change description').fill('first try');
   await isAccessible(page);
   await published(page);
   await shoot(page, 'config');
@@ -29,8 +29,8 @@ releasing('a config is written, published, found by its content, changed, rolled
   await editor.click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('0');
-  await page.getByText('Review', { exact: true }).click();
-  await page.getByText('Your draft, can be edited here').waitFor();
+  await page.getByText('Diff', { exact: true }).click();
+  await page.getByText('Your draft (editable)').waitFor();
   await shoot(page, 'review');
   await page.keyboard.press('Control+Enter');
   if (!UNDER_RULE || (await release(page))) await page.getByText('Published to public.').waitFor();
@@ -38,7 +38,7 @@ releasing('a config is written, published, found by its content, changed, rolled
 
   await page.getByRole('link', { name: 'History' }).click();
   await page.getByRole('button', { name: /^Roll back to / }).waitFor();
-  await page.getByRole('radio', { name: 'Compare this text' }).last().check();
+  await page.getByRole('radio', { name: 'Compare from this version' }).last().check();
   await shoot(page, 'history');
   await page.getByRole('button', { name: /^Roll back to / }).click();
   await release(page, /^Roll back to /);
@@ -48,7 +48,7 @@ releasing('a config is written, published, found by its content, changed, rolled
   await page.getByRole('dialog', { name: 'Delete shop.yaml in public?' }).waitFor();
   await release(page, 'Delete shop.yaml');
   assert.equal(await read(), undefined);
-  await page.getByRole('button', { name: /^Restore the text of / }).click();
+  await page.getByRole('button', { name: /^Restore version from / }).click();
   await release(page, 'Restore');
   assert.match(await read(), /size: 20$/);
   assert.deepEqual(wrong, []);
@@ -57,7 +57,7 @@ releasing('a config is written, published, found by its content, changed, rolled
 releasing('description, tags and type are published, and shown in the details', async () => {
   await at.server.publish('about.txt', '{"a":1}', { type: 'text', appName: 'shop' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/about.txt');
-  await page.getByLabel('Description').fill('Limits of the shop');
+  await page.getByLabel('Description', { exact: true }).fill('Limits of the shop');
   await page.getByLabel('Tags').fill('red,green');
   await page.getByLabel('Type').selectOption('json');
   await page.getByRole('button', { name: 'Format' }).click();
@@ -81,13 +81,13 @@ releasing('of two people who change one config none loses anything', async () =>
   await page.keyboard.type('1');
   await publish(lines.replace('line0: 0', 'line0: 7'));
   await goOn(page);
-  await page.getByText('Both changes were put together.').waitFor();
+  await page.getByText('The changes were merged.').waitFor();
   await shoot(page, 'merged');
   // The draft outlives the page.
   await page.reload();
   await page.getByText('line8: 01').waitFor();
   await goOn(page);
-  await page.getByText('Both changes were put together.').waitFor();
+  await page.getByText('The changes were merged.').waitFor();
   await published(page);
   assert.match(await at.server.read('both.yaml'), /line0: 7[^]*line8: 01/);
   assert.deepEqual(wrong, []);
@@ -110,7 +110,7 @@ test('a publish whose answer is lost is no change of somebody else', async () =>
   await page.unroute(path);
   await published(page);
   await page.getByRole('button', { name: 'Undo' }).click();
-  await page.getByText('The previous text is published again.').waitFor();
+  await page.getByText('Reverted to the previous version.').waitFor();
   assert.equal(await at.server.read('lost.txt'), 'before');
   assert.deepEqual(wrong, []);
 });
@@ -118,22 +118,22 @@ test('a publish whose answer is lost is no change of somebody else', async () =>
 releasing('some clients get another text', async () => {
   await at.server.publish('both.yaml', 'line0: 0', { type: 'yaml' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/both.yaml');
-  await page.getByRole('button', { name: 'Add a variant' }).click();
-  await page.getByLabel('Who gets another text').selectOption('tag');
-  await page.getByLabel('Which').fill('canary');
-  await page.getByText('0 of 0 clients that listen now would get it.').waitFor();
-  await release(page, 'Add');
+  await page.getByRole('button', { name: 'New gray release' }).click();
+  await page.getByLabel('Select clients by').selectOption('tag');
+  await page.getByLabel('Match').fill('canary');
+  await page.getByText('Matches 0 of 0 current listeners.').waitFor();
+  await release(page, 'Start gray release');
   await page.getByRole('radio', { name: 'Tag canary' }).check();
   await page.getByLabel('Content of both.yaml').click();
   await page.keyboard.press('Control+Home');
   await page.keyboard.type('canary: true\n');
-  await published(page, 'Published to public, only for Tag canary.', { isOwn: true });
+  await published(page, 'Published to public as a gray version for Tag canary.', { isOwn: true });
   await shoot(page, 'variant');
   const read = async headers => (await at.server.call('GET', '/nacos/v1/cs/configs', { dataId: 'both.yaml', group: 'DEFAULT_GROUP' }, headers)).text;
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^canary: true/);
   assert.match(await read({}), /^line0/);
-  await page.getByRole('button', { name: 'End this variant…' }).click();
-  await release(page, 'End the variant');
+  await page.getByRole('button', { name: 'Stop gray release…' }).click();
+  await release(page, 'Stop gray release');
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^line0/);
   assert.deepEqual(wrong, []);
 });
@@ -160,49 +160,49 @@ releasing('many configs are exported, imported with each policy, copied and dele
   const choice = async policy => {
     await page.getByRole('button', { name: 'Import…' }).click();
     await dialog.getByLabel('Zip file').setInputFiles(file);
-    await dialog.getByLabel('Into namespace').selectOption('imports');
-    await dialog.getByLabel('What exists already').selectOption(policy);
+    await dialog.getByLabel('Target namespace').selectOption('imports');
+    await dialog.getByLabel('If a config exists').selectOption(policy);
   };
   await choice('ABORT');
-  await dialog.getByText('Would be refused: 1').waitFor();
+  await dialog.getByText('Will be rejected: 1').waitFor();
   // Another policy gets another preview.
-  await dialog.getByLabel('What exists already').selectOption('SKIP');
-  await dialog.getByText('Would be written: 1').waitFor();
-  await dialog.getByText('Left as they are: 1').waitFor();
+  await dialog.getByLabel('If a config exists').selectOption('SKIP');
+  await dialog.getByText('To be written: 1').waitFor();
+  await dialog.getByText('Skipped: 1').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', undefined], 'a look changes nothing');
   await shoot(page, 'import');
-  if (await release(page, 'Import')) await page.getByText(/^1 config was written/).waitFor();
+  if (await release(page, 'Import')) await page.getByText(/^Wrote 1 config/).waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
   await server.publish('many-a', 'many-a: new', { namespaceId: 'imports', desc: 'only here' });
   await choice('OVERWRITE');
-  await dialog.getByText('Would be written: 2').waitFor();
-  await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show the difference' }).click();
+  await dialog.getByText('To be written: 2').waitFor();
+  await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show diff' }).click();
   await dialog.getByLabel('Published now').getByText('new').waitFor();
-  await dialog.getByLabel('Afterwards').getByText('old').waitFor();
+  await dialog.getByLabel('After').getByText('old').waitFor();
   await dialog.getByText('only here → (none)').waitFor();
   await shoot(page, 'import-difference');
   await release(page, 'Import', { isOwn: true });
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);
   assert.ok(!(await server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'imports', groupName: 'DEFAULT_GROUP', dataId: 'many-a' })).desc);
   await releaseAtOnce(page, 'Undo', { isOwn: true });
-  await page.getByText('It was taken back.').waitFor();
+  await page.getByText('Reverted.').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
   if (!UNDER_RULE) {
     await choice('ABORT');
     await dialog.getByRole('button', { name: 'Import', exact: true }).click();
-    await dialog.getByText('Could not be written: 1').waitFor();
+    await dialog.getByText('Failed: 1').waitFor();
     await confirm(page, 'Close');
   }
 
   await server.publish('many-a', 'many-a: new', { namespaceId: 'copies' });
   const copy = async policy => {
     await choose(page, 'many-a', 'many-b');
-    await page.getByRole('button', { name: 'Copy to namespace…' }).click();
-    await dialog.getByLabel('To namespace').selectOption('copies');
-    await dialog.getByLabel('What exists already').selectOption(policy);
+    await page.getByRole('button', { name: 'Clone…' }).click();
+    await dialog.getByLabel('Target namespace').selectOption('copies');
+    await dialog.getByLabel('If a config exists').selectOption(policy);
   };
   await copy('SKIP');
-  await dialog.getByText('Left as they are: 1').waitFor();
+  await dialog.getByText('Skipped: 1').waitFor();
   await release(page, 'Copy');
   assert.deepEqual(await texts('copies'), ['many-a: new', 'many-b: old']);
   await copy('OVERWRITE');
@@ -220,7 +220,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await go(page, 'configs/deleted');
   await page.getByRole('heading', { name: 'Deleted configs' }).waitFor();
   await page.getByRole('link', { name: 'many-b' }).click();
-  await page.getByRole('button', { name: /^Restore the text of / }).click();
+  await page.getByRole('button', { name: /^Restore version from / }).click();
   await release(page, 'Restore');
   assert.equal(await server.read('many-b'), 'many-b: old');
   assert.deepEqual(wrong, []);
@@ -232,14 +232,14 @@ releasing('a selection goes over all pages of one search, and another search beg
   const { page, wrong } = await visit(at, 'configs?name=seen-');
   await page.getByLabel('Select this page').check();
   await page.getByText('50 selected').waitFor();
-  await page.getByRole('button', { name: 'Select all 55 that match' }).click();
+  await page.getByRole('button', { name: 'Select all 55 matches' }).click();
   await page.getByText('55 selected').waitFor();
   await page.getByRole('button', { name: 'Next' }).click();
   assert.equal(await page.getByLabel('Select seen-10, DEFAULT_GROUP, public').isChecked(), true);
   const [asked] = await Promise.all([page.waitForRequest(/export2/), page.getByRole('button', { name: 'Export', exact: true }).click()]);
   assert.equal(new URLSearchParams(asked.postData()).get('ids').split(',').length, 55);
   await shoot(page, 'selected');
-  const search = page.getByRole('searchbox', { name: 'Name, group or application' });
+  const search = page.getByRole('searchbox', { name: 'Data ID, group or application' });
   await search.fill('unseen');
   await page.getByText('55 selected').waitFor({ state: 'detached' });
   await search.fill('seen-1');
@@ -256,7 +256,7 @@ releasing('a restored config has its type, application, tags and description aga
   await at.server.publish(name.dataId, 'a: 1', { type: 'yaml', appName: 'shop', desc: 'about', configTags: 'red' });
   await at.server.ask('DELETE', '/v3/admin/cs/config', name);
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/whole.yaml/history');
-  await page.getByRole('button', { name: /^Restore the text of / }).click();
+  await page.getByRole('button', { name: /^Restore version from / }).click();
   await release(page, 'Restore');
   const found = await at.server.ask('GET', '/v3/admin/cs/config', name);
   assert.deepEqual([found.type, found.appName, found.desc, found.configTags], ['yaml', 'shop', 'about', 'red']);
@@ -267,23 +267,23 @@ releasing('a second variant for addresses adds to the first, which is then given
   await at.server.publish('gray.txt', 'old');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/gray.txt');
   const add = async (address, button) => {
-    await page.getByRole('button', { name: 'Add a variant' }).click();
-    await page.getByLabel('Which').fill(address);
+    await page.getByRole('button', { name: 'New gray release' }).click();
+    await page.getByLabel('Match').fill(address);
     await release(page, button, { isOwn: true });
   };
-  await add('10.0.0.1', 'Add');
+  await add('10.0.0.1', 'Start gray release');
   await page.getByRole('radio', { name: '10.0.0.1' }).waitFor({ state: 'attached' });
   await page.getByLabel('Content of gray.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and new');
-  await published(page, 'Published to public, only for 10.0.0.1.', { isOwn: true });
+  await published(page, 'Published to public as a gray version for 10.0.0.1.', { isOwn: true });
   await add('10.0.0.2', 'Add addresses');
   await page.getByRole('radio', { name: '10.0.0.1, 10.0.0.2' }).waitFor({ state: 'attached' });
   await page.getByLabel('Content of gray.txt').getByText('old and new').waitFor();
   assert.equal(await at.server.read('gray.txt'), 'old');
-  await page.getByRole('button', { name: 'Give it to everybody…' }).click();
+  await page.getByRole('button', { name: 'Release to all clients…' }).click();
   await shoot(page, 'everybody');
-  await release(page, 'Give it to everybody');
+  await release(page, 'Release to all clients');
   assert.equal(await at.server.read('gray.txt'), 'old and new');
   await page.getByRole('radio', { name: '10.0.0.1, 10.0.0.2' }).waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
@@ -296,7 +296,7 @@ test('lists leave out the configs of AI entries until they are asked for, and a 
   await page.getByRole('link', { name: 'db.yaml' }).waitFor();
   const stored = page.getByRole('button', { name: 'mcp-server-versions' });
   assert.equal(await stored.count(), 0);
-  await page.getByLabel('With those of AI entries').click();
+  await page.getByLabel('Show AI registry configs').click();
   await stored.waitFor();
   await go(page, 'configs?content=password');
   await page.locator('mark').waitFor();
@@ -304,7 +304,7 @@ test('lists leave out the configs of AI entries until they are asked for, and a 
   await page.getByRole('link', { name: 'db.yaml' }).click();
   const editor = page.getByLabel('Content of db.yaml');
   await editor.getByText('••••••••').waitFor();
-  await page.getByLabel('Description').fill('The database');
+  await page.getByLabel('Description', { exact: true }).fill('The database');
   await published(page);
   assert.equal(await at.server.read('db.yaml'), 'user: shop\npassword: hunter2');
   assert.deepEqual(wrong, []);
@@ -317,10 +317,10 @@ test('a copy to a namespace that the user may only read becomes a proposal', asy
   await at.server.publish('asked-a', 'its own', { namespaceId: 'live' });
   const { page, wrong } = await visit(at, 'configs?name=asked-&namespaceId=public', { user: 'ines' });
   await choose(page, 'asked-a', 'asked-b');
-  await page.getByRole('button', { name: 'Copy to namespace…' }).click();
-  await page.getByLabel('To namespace').selectOption('live');
+  await page.getByRole('button', { name: 'Clone…' }).click();
+  await page.getByLabel('Target namespace').selectOption('live');
   await page.getByRole('button', { name: 'Continue' }).click();
-  await page.getByText(/Left as they are:.*asked-a/).waitFor();
+  await page.getByText(/Skipped:.*asked-a/).waitFor();
   await confirm(page, 'Propose');
   await page.getByText('ines proposed it').waitFor();
   assert.deepEqual(await page.locator('.proposal-change h2 a').allInnerTexts(), ['asked-b']);

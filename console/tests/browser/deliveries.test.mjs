@@ -26,7 +26,7 @@ test('renaming a webhook changes nothing else', async context => {
   const { page, wrong } = await visit(at, 'webhooks');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Edit…' }).click();
-  assert.equal(await dialog.getByLabel('Language of the messages').inputValue(), 'zh');
+  assert.equal(await dialog.getByLabel('Message language').inputValue(), 'zh');
   await dialog.getByRole('textbox', { name: 'Name', exact: true }).fill('Pager');
   await isAccessible(page);
   await shoot(page, 'webhook-kinds');
@@ -37,9 +37,9 @@ test('renaming a webhook changes nothing else', async context => {
   assert.deepEqual(settings(await stored()), settings({ ...before, name: 'Pager', groupName: 'pay' }));
 
   await page.getByRole('button', { name: 'Edit…' }).click();
-  for (const name of ['Services that lose their last instance', 'Nodes that do not respond', 'Backups that fail']) await dialog.getByLabel(name).uncheck();
+  for (const name of ['Services that lose all instances', 'Unreachable nodes', 'Failed backups']) await dialog.getByLabel(name).uncheck();
   await dialog.getByRole('button', { name: 'Save' }).click();
-  await dialog.getByText('Choose at least one kind of message.').waitFor();
+  await dialog.getByText('Select at least one event type.').waitFor();
   for (const name of ['Configs', 'Proposals']) await dialog.getByRole('checkbox', { name, exact: true }).check();
   await confirm(page, 'Save');
   assert.deepEqual((await stored()).kinds, ['config', 'proposal']);
@@ -54,17 +54,17 @@ test('the overview names a webhook that fails, and its attempts are listed', asy
   await at.server.publish('told.yaml', 'a: 1');
   await until('it fails', async () => (await at.server.ask('GET', HOOKS)).some(one => one.name === 'Chat' && one.error), 40);
   const { page, wrong } = await visit(at, '', { viewport: { width: 400, height: 800 } });
-  await page.getByText('The webhook Chat cannot deliver its messages.').waitFor();
+  await page.getByText('Webhook Chat is failing.').waitFor();
   await shoot(page, 'webhook-notice');
-  await page.getByRole('link', { name: 'Open the webhooks' }).click();
+  await page.getByRole('link', { name: 'Open webhooks' }).click();
   await page.getByRole('button', { name: 'Deliveries' }).waitFor();
-  await page.getByText('It is tried again within 10 minutes.').waitFor();
+  await page.getByText('Delivery is retried within 10 minutes.').waitFor();
   await fits(page, 'webhooks');
   await shoot(page, 'webhooks-phone');
   await page.getByRole('button', { name: 'Deliveries' }).click();
-  await page.getByRole('row', { name: /\d changes?.*Not accepted.*500/ }).first().waitFor();
+  await page.getByRole('row', { name: /\d changes?.*Failed.*500/ }).first().waitFor();
   chat.status = 200;
-  await page.getByRole('cell', { name: /^Accepted/ }).first().waitFor({ timeout: 50_000 });
+  await page.getByRole('cell', { name: /^Delivered/ }).first().waitFor({ timeout: 50_000 });
   await fits(page, 'deliveries');
   await isAccessible(page);
   await shoot(page, 'deliveries');

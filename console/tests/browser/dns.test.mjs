@@ -24,9 +24,9 @@ test('a service shows its DNS name, and the list marks those without one', async
   await shoot(page, 'service-dns');
   await fits(page, 'the DNS name');
   await page.getByRole('link', { name: 'public / DEFAULT_GROUP / Pay', exact: true }).click();
-  await page.getByText('DNS ignores case').waitFor();
+  await page.getByText('DNS is case-insensitive').waitFor();
   await go(page, 'service/public/DEFAULT_GROUP/providers%3Ashop');
-  await page.getByText('DNS names have only ASCII letters').waitFor();
+  await page.getByText('Each DNS label must consist of').waitFor();
   await at.server.register('pay.default_group', '10.9.0.2');
   await go(page, 'service/public/DEFAULT_GROUP/pay.default_group');
   await page.getByText('This is not a valid host name').waitFor();

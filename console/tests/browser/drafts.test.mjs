@@ -9,12 +9,12 @@ releasing('a text with CRLF opens without a draft, and keeps its line ends', asy
   await at.server.publish('crlf.txt', 'one\r\ntwo\r\n');
   const { page, wrong } = await visit(at, configPage('crlf.txt'));
   const discard = page.getByRole('button', { name: 'Discard draft' });
-  await page.getByText('Nothing has changed.').waitFor();
+  await page.getByText('No changes.').waitFor();
   await page.getByLabel('Content of crlf.txt').getByText('two').waitFor();
   assert.equal(await discard.count(), 0);
   await typeAtEnd(page, 'crlf.txt', 'x');
   await discard.click();
-  await page.getByText('Nothing has changed.').waitFor();
+  await page.getByText('No changes.').waitFor();
   assert.equal(await discard.count(), 0);
 
   await typeAtEnd(page, 'crlf.txt', 'three\nfour');
@@ -60,7 +60,7 @@ test('a draft is shown only to the user who has written it', async () => {
   await page.reload();
   await login(page, 'ann');
   await go(page, configPage('owned.txt'));
-  await page.getByText('Nothing has changed.').waitFor();
+  await page.getByText('No changes.').waitFor();
   assert.equal(await editor.innerText(), 'published');
   await typeAtEnd(page, 'owned.txt', ' by ann');
 
@@ -70,7 +70,7 @@ test('a draft is shown only to the user who has written it', async () => {
   await other.goto(`${at.server.address}/nacos/#/settings`);
   await login(other);
   // This tab begins anew for the other user, too.
-  await page.getByRole('heading', { name: /^(Overview|All is well|No service has problems)$/ }).waitFor({ timeout: 20_000 });
+  await page.getByRole('heading', { name: /^(Overview|All systems healthy|All services are healthy)$/ }).waitFor({ timeout: 20_000 });
   await go(page, configPage('owned.txt'));
   await editor.getByText('published and secret').waitFor();
   assert.equal(await at.server.read('owned.txt'), 'published');
@@ -100,18 +100,18 @@ test('each tab has its own draft, and a new tab goes on with the newest', async 
 
   await publish(second);
   assert.equal(await reload(first), 'text one');
-  await first.getByText('This is your draft of an older text.').waitFor();
-  await first.getByText('Review', { exact: true }).click();
+  await first.getByText('Your draft is based on an outdated version.').waitFor();
+  await first.getByText('Diff', { exact: true }).click();
   await first.locator('.cm-merge-a').getByText('text two').waitFor();
   assert.equal(await reload(second), 'text two');
-  await second.getByText('Nothing has changed.').waitFor();
+  await second.getByText('No changes.').waitFor();
   const third = await open();
   assert.equal(await shown(third), 'text one');
   await third.getByRole('button', { name: 'Discard draft' }).click();
   await third.getByLabel(`Content of ${name}`).getByText('text two').waitFor();
   assert.equal(await shown(await open()), 'text two');
   assert.equal(await reload(first), 'text one');
-  await first.getByRole('button', { name: 'Put both together' }).click();
-  await first.getByRole('button', { name: 'Take my lines' }).waitFor();
+  await first.getByRole('button', { name: 'Merge changes' }).click();
+  await first.getByRole('button', { name: 'Use my changes' }).waitFor();
   assert.deepEqual(wrong, []);
 });

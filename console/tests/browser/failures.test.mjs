@@ -12,7 +12,7 @@ const DATA = /\/v3\/(?!console\/rnacos\/session)/;
 
 const WAYS = {
   'an error of the server': { answer: route => route.fulfill({ status: 500, json: { code: 500, message: 'the disk is gone' } }), told: /The disk is gone/ },
-  'a refusal': { answer: route => route.fulfill({ status: 403, json: { code: 403, message: 'authorization failed!' } }), told: /You cannot view this/ },
+  'a refusal': { answer: route => route.fulfill({ status: 403, json: { code: 403, message: 'authorization failed!' } }), told: /Access denied/ },
   'no connection': { answer: route => route.abort('connectionrefused'), told: /The server is not responding/ },
 };
 
@@ -30,7 +30,7 @@ for (const [way, { answer, told }] of Object.entries(WAYS)) {
         await page.getByText(told).first().waitFor({ timeout: 30_000 }).catch(error => assert.fail(`${path} does not tell: ${error.message}`));
         if (path === 'configs') await isAccessible(page);
         await shoot(page, `${way.replaceAll(' ', '-')}-${path.replace(/\W/g, '-')}`);
-        const again = page.getByRole('button', { name: 'Try now' });
+        const again = page.getByRole('button', { name: 'Retry' });
         assert.ok((await again.count()) > 0, `${path} offers nothing`);
         await context.unroute(DATA);
         // Some pages have several parts; each goes away with its button.
@@ -68,11 +68,11 @@ test('a write that fails is told, and done when it is tried again', async () => 
   await page.getByRole('rowheader', { name: /some\.txt/ }).first().waitFor();
   await context.route(DATA, answer);
   await page.getByRole('button', { name: 'Export' }).click();
-  await page.getByText('That did not work.').waitFor();
+  await page.getByText('The operation failed.').waitFor();
   await isAccessible(page);
   await shoot(page, 'not-done');
   await context.unroute(DATA);
   await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Try again' }).click()]);
-  await page.getByText('That did not work.').waitFor({ state: 'detached' });
+  await page.getByText('The operation failed.').waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
 });

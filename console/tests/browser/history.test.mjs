@@ -13,7 +13,7 @@ const publish = async (name, ...sizes) => {
 };
 
 /** Chooses a version by its message, and waits for its text. */
-const compare = async (page, message, text, label = 'Compare this text', side = /^Older: /) => {
+const compare = async (page, message, text, label = 'Compare from this version', side = /^Older: /) => {
   await page.getByRole('row').filter({ hasText: message }).getByRole('radio', { name: label }).check();
   await page.getByLabel(side).getByText(text, { exact: true }).waitFor();
 };
@@ -31,15 +31,15 @@ releasing('a version shows the text that was published with its message, and is 
   await older.getByText('size: 3').waitFor();
   for (const size of [1, 2, 3]) await compare(page, `size ${size}.`, `size: ${size}`);
   // The published text is compared with the one before it.
-  await compare(page, 'size 4.', 'size: 4', 'Compare this text', /^Newer: published now/);
+  await compare(page, 'size 4.', 'size: 4', 'Compare from this version', /^Newer: published now/);
   await older.getByText('size: 3').waitFor();
   // A press anywhere in the row chooses it. Whichever is chosen first, the older text is on the left.
   await page.getByRole('rowheader', { name: /size 3\./ }).click();
   await older.getByText('size: 3').waitFor();
-  await compare(page, 'size 1.', 'size: 1', 'Compare with this text');
+  await compare(page, 'size 1.', 'size: 1', 'Compare to this version');
   await page.getByLabel(/^Newer: \d/).getByText('size: 3').waitFor();
   await compare(page, 'size 1.', 'size: 1');
-  await compare(page, 'size 3.', 'size: 3', 'Compare with this text', /^Newer: \d/);
+  await compare(page, 'size 3.', 'size: 3', 'Compare to this version', /^Newer: \d/);
   await shoot(page, 'versions');
   await compare(page, 'size 2.', 'size: 2');
   await rollBack(page);
@@ -49,7 +49,7 @@ releasing('a version shows the text that was published with its message, and is 
   await release(page, 'Delete sizes.yaml');
   await compare(page, 'deleted', 'size: 2');
   await compare(page, 'size 4.', 'size: 4');
-  await page.getByRole('button', { name: /^Restore the text of / }).click();
+  await page.getByRole('button', { name: /^Restore version from / }).click();
   await release(page, 'Restore');
   assert.equal(await at.server.read('sizes.yaml'), 'size: 4');
   assert.deepEqual(wrong, []);
@@ -65,8 +65,8 @@ releasing('a text that is published again names the earlier version', async () =
   // What the roll-back has changed.
   await older.getByText('size: 3').waitFor();
   await page.getByText('The older version was rolled back.').waitFor();
-  await page.getByRole('row').filter({ hasText: 'published now' }).getByText(/^same text as \d/).waitFor();
-  if (await releaseAtOnce(page, 'Undo')) await page.getByText('It was taken back.').waitFor();
+  await page.getByRole('row').filter({ hasText: 'current' }).getByText(/^same content as \d/).waitFor();
+  if (await releaseAtOnce(page, 'Undo')) await page.getByText('Reverted.').waitFor();
   assert.equal(await at.server.read('back.yaml'), 'size: 3');
   assert.deepEqual(wrong, []);
 });
@@ -75,7 +75,7 @@ releasing('of two earlier versions, each can be published again', async () => {
   await publish('two.yaml', 1, 2, 3);
   const { page, wrong } = await visit(at, path('two.yaml'));
   await compare(page, 'size 1.', 'size: 1');
-  await compare(page, 'size 2.', 'size: 2', 'Compare with this text', /^Newer: \d/);
+  await compare(page, 'size 2.', 'size: 2', 'Compare to this version', /^Newer: \d/);
   const buttons = page.getByRole('button', { name: /^Roll back to / });
   assert.equal(await buttons.count(), 2);
   await buttons.last().click();
@@ -106,10 +106,10 @@ test('versions of a variant are told from those for everyone else', async () => 
   await variant('red', 12);
   const { page, wrong } = await visit(at, path('mixed.yaml'));
   await page.getByLabel(/^Older: /).getByText('size: 2').waitFor();
-  await page.getByRole('row').filter({ hasText: 'blue 20.' }).getByText('Only for Tag blue').waitFor();
+  await page.getByRole('row').filter({ hasText: 'blue 20.' }).getByText('Gray version for Tag blue').waitFor();
   for (const message of ['red 10.', 'red 11.', 'red 12.', 'blue 20.', 'blue 21.', 'size 1.', 'size 2.']) {
     const side = message.startsWith('size') ? /^Older: / : new RegExp(`^Only for Tag ${message.split(' ')[0]}: `);
-    await compare(page, message, `size: ${parseInt(message.split(' ')[1])}`, 'Compare this text', side);
+    await compare(page, message, `size: ${parseInt(message.split(' ')[1])}`, 'Compare from this version', side);
   }
   assert.deepEqual(wrong, []);
 });
@@ -119,7 +119,7 @@ test('the only version is shown, and compared with nothing', async () => {
   const { page, wrong } = await visit(at, path('single.txt'));
   await page.getByText('all there is').waitFor();
   await page.getByText('This is the only version.').waitFor();
-  assert.equal(await page.getByText('Both texts are the same').count(), 0);
+  assert.equal(await page.getByText('The versions are identical').count(), 0);
   assert.deepEqual(wrong, []);
 });
 

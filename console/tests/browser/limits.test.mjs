@@ -8,22 +8,22 @@ const at = setUp();
 
 test('a limit is added beside a busy client, shows whom it concerns, and is removed', async () => {
   const { page, wrong } = await visit(at, 'clients/busiest');
-  await page.getByRole('button', { name: 'Limit…' }).first().click();
+  await page.getByRole('button', { name: 'Set limit…' }).first().click();
   const dialog = page.getByRole('dialog');
   assert.equal(await dialog.getByRole('textbox', { name: /^Address/ }).inputValue(), '127.0.0.1');
   await dialog.getByRole('spinbutton', { name: 'Requests per second' }).fill('0');
-  await dialog.getByLabel('Beyond the limit').selectOption({ label: 'Only count' });
+  await dialog.getByLabel('When exceeded').selectOption({ label: 'Monitor only' });
   await isAccessible(page);
   await shoot(page, 'limit');
   await confirm(page, 'Add limit');
-  await page.getByText('Limit 1 was added.').waitFor();
+  await page.getByText('Added limit 1.').waitFor();
   await go(page, 'clients/limits');
-  await page.getByRole('row', { name: /only counts.*127\.0\.0\.1.*Requests per second: 0/ }).waitFor();
+  await page.getByRole('row', { name: /monitor only.*127\.0\.0\.1.*Requests per second: 0/ }).waitFor();
   await looksRight(page, 'limits');
 
   await fetch(`${at.server.address}/nacos/v1/cs/configs?dataId=a&group=g`);
   await go(page, 'clients/busiest');
-  await page.getByText(/beyond limit 1/).first().waitFor();
+  await page.getByText(/over limit 1/).first().waitFor();
   await shoot(page, 'busiest');
   await go(page, 'clients/limits');
   await page.getByRole('button', { name: 'Remove…' }).click();

@@ -34,7 +34,7 @@ for (const colorScheme of ['light', 'dark']) {
     await page.getByRole('button', { name: 'Cancel' }).click();
 
     await go(page, 'activity');
-    await page.getByRole('button', { name: 'Difference' }).first().click();
+    await page.getByRole('button', { name: 'Show diff' }).first().click();
     await areHalves(page);
     await check('change');
     await page.getByRole('button', { name: 'Close' }).click();

@@ -61,7 +61,7 @@ const OLD = [
   ['access/logins', 'Activity', 'activity?kind=logins'],
   ['access/permissions?role=readers', 'Access', 'access/roles?role=readers'],
   ['access/effective?user=nacos&kind=config&name=shop.yaml', 'Effective permissions'],
-  ['access/refused', 'Logins of applications'],
+  ['access/refused', 'Client authentication'],
   ['namespaces/compare?from=public&to=test', /stages/i, /^configs\/stages\?.*public.*test/],
   ...['access?username=nac', 'access/roles?role=ADMIN', 'access/tokens'].map(path => [path, 'Access']),
   ['configs?name=shop&namespaceId=public', 'Configs'],
@@ -113,14 +113,14 @@ test('an outage stands above the advice on logins, and a lost service names what
   const lost = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'checkout', atMs: Date.now(), subscribers: 0, lastAddress: '10.0.0.7:8080', configs: [config] };
   await page.route('**/v3/console/rnacos/services?*', route => route.fulfill({ json: { code: 0, data: { totalCount: 1, pageItems: [], troubled: 0, out: 0, lost: [lost], lostCount: 1 } } }));
   await go(page, '');
-  await page.getByText('was changed just before').waitFor();
+  await page.getByText('just before the failure').waitFor();
   const notes = await page.locator('.note').allInnerTexts();
-  assert.match(notes[0], /checkout lost its last instance.*Its last instance was 10\.0\.0\.7:8080\. It read: pool\.yaml/s);
-  assert.match(notes[1], /^pool\.yaml was changed just before/);
-  assert.match(notes.at(-1), /without a login/);
+  assert.match(notes[0], /checkout lost all instances.*Its last instance was 10\.0\.0\.7:8080\. Configs it used: pool\.yaml/s);
+  assert.match(notes[1], /^pool\.yaml was changed by nacos just before/);
+  assert.match(notes.at(-1), /without logging in/);
   await isAccessible(page);
   await shoot(page, 'lost');
-  const cause = page.locator('.note').filter({ hasText: 'was changed just before' });
+  const cause = page.locator('.note').filter({ hasText: 'just before the failure' });
   // Changes up to a second after the loss count as its cause.
   await until('the loss is older than that', () => Date.now() > lost.atMs + 1_100);
   await cause.getByRole('button', { name: 'Roll back…' }).click();
@@ -146,7 +146,7 @@ test('a proposal that waits is counted in the menu, named on the overview, and f
   const proposed = await fetch(`${at.server.address}/v3/console/rnacos/proposals`, { method: 'POST', headers: { 'accessToken': at.server.token, 'Content-Type': 'application/json' }, body });
   assert.equal(proposed.status, 200, await proposed.text());
   const { page, wrong } = await logInAs('ann');
-  await page.getByRole('main').getByText('1 proposal waits for you.').waitFor();
+  await page.getByRole('main').getByText('1 proposal needs your attention.').waitFor();
   assert.deepEqual((await entries(page)).map(text => text.replace(/\s+/, ' ')), ['Overview', 'Configs', 'Proposals 1', 'Activity', 'Namespaces']);
   await page.getByRole('link', { name: 'More room for the sale' }).waitFor();
   await page.locator('.note').getByText('limits.yaml, nacos').waitFor();

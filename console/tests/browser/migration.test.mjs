@@ -33,30 +33,30 @@ test('everything of another registry is previewed, then imported', async context
   await page.getByText('ftp://nowhere is not a URL such as').waitFor();
   assert.equal(await page.getByLabel('Address').evaluate(field => field === document.activeElement), true);
   await page.getByLabel('Address').fill(other.address);
-  await page.getByLabel('User there').fill('nacos');
-  await page.getByLabel('Password there').fill('wrong');
+  await page.getByLabel('Source username').fill('nacos');
+  await page.getByLabel('Source password').fill('wrong');
   await begin.click();
-  await page.getByText('The other registry rejects this login').waitFor();
-  assert.equal(await page.getByLabel('User there').getAttribute('aria-invalid'), 'true');
+  await page.getByText('Remote registry rejects this login').waitFor();
+  assert.equal(await page.getByLabel('Source username').getAttribute('aria-invalid'), 'true');
   await shoot(page, 'import-refused');
 
   // What was typed stays when the login at this cluster ends.
-  await page.getByLabel('Password there').fill(PASSWORD);
+  await page.getByLabel('Source password').fill(PASSWORD);
   await page.context().clearCookies();
   await begin.click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Password').fill(PASSWORD);
   await dialog.getByRole('button', { name: 'Log in' }).click();
-  await page.getByText('Would be created: ').waitFor();
-  const promised = (await page.getByText('Would be created: ').innerText()).replace('Would be created', 'Created');
+  await page.getByText('To be created: ').waitFor();
+  const promised = (await page.getByText('To be created: ').innerText()).replace('To be created', 'Created');
   assert.equal(await at.server.read('shop.yaml'), undefined);
   await shoot(page, 'import-preview');
 
   await page.getByRole('button', { name: 'Import', exact: true }).click();
-  await page.getByText('All 2 configs have the same text on both sides.').waitFor();
+  await page.getByText('All 2 configs have the same content on both sides.').waitFor();
   assert.equal(await at.server.read('shop.yaml'), 'size: 1');
   // The result comes first, and is what the preview has promised.
-  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`same text on both sides\\.\\s+${promised}\\b.*Not taken over`, 's'));
+  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`same text on both sides\\.\\s+${promised}\\b.*Not imported`, 's'));
   await isAccessible(page);
   await looksRight(page, 'report');
   await shoot(page, 'import-report');
@@ -74,21 +74,21 @@ test('another registry is followed, and the page names who still uses it', async
   await other.call('POST', '/nacos/v1/ns/instance', { serviceName: 'cart', ip: '10.0.0.1', port: 80, metadata });
   const { page, wrong } = await visit(at, 'migration/following');
   await page.getByLabel('Address').fill(other.address);
-  await page.getByLabel('User there').fill('nacos');
-  await page.getByLabel('Password there').fill('wrong');
-  const begin = () => page.getByRole('button', { name: 'Begin…' }).click();
+  await page.getByLabel('Source username').fill('nacos');
+  await page.getByLabel('Source password').fill('wrong');
+  const begin = () => page.getByRole('button', { name: 'Start sync…' }).click();
   await begin();
-  await page.getByText('The other registry rejects this login').waitFor();
-  await page.getByLabel('Password there').fill(PASSWORD);
+  await page.getByText('Remote registry rejects this login').waitFor();
+  await page.getByLabel('Source password').fill(PASSWORD);
   await begin();
-  await page.getByRole('dialog').getByText(/^Writes to the other registry: \d/).waitFor();
+  await page.getByRole('dialog').getByText(/^Writes to the remote registry: \d/).waitFor();
   await isAccessible(page);
-  await confirm(page, 'Begin');
-  await page.getByText('Both sides are kept equal').waitFor({ timeout: 60_000 });
+  await confirm(page, 'Start sync');
+  await page.getByText('In sync').waitFor({ timeout: 60_000 });
   // Its node reports every 10 s.
-  await page.getByText('0 of 1 instances have moved').waitFor({ timeout: 60_000 });
+  await page.getByText('0 of 1 instances migrated').waitFor({ timeout: 60_000 });
   await page.getByText('10.0.0.1:80').waitFor();
-  await page.getByText(/^Never copied: \d/).click();
+  await page.getByText(/^Excluded from sync: \d/).click();
   await page.getByRole('listitem').filter({ hasText: 'API tokens' }).waitFor();
   assert.equal(await at.server.read('followed.yaml'), 'size: 3');
   await isAccessible(page);
@@ -99,16 +99,16 @@ test('another registry is followed, and the page names who still uses it', async
   await shoot(page, 'following-phone');
 
   await page.getByRole('button', { name: 'Pause' }).click();
-  await page.getByText('Paused: nothing is copied').waitFor();
+  await page.getByText('Paused: synced data is kept').waitFor();
   await page.getByRole('button', { name: 'Resume' }).click();
-  await page.getByText('Both sides are kept equal').waitFor();
+  await page.getByText('In sync').waitFor();
   await page.getByRole('button', { name: 'Finish…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: 'Finish' }).click();
-  await dialog.getByText('These still use the other registry').waitFor();
+  await dialog.getByText('These applications still use the remote registry').waitFor();
   await shoot(page, 'following-finish');
   await dialog.getByRole('button', { name: 'Finish anyway' }).click();
-  await page.getByRole('button', { name: 'Begin…' }).waitFor({ timeout: 60_000 });
+  await page.getByRole('button', { name: 'Start sync…' }).waitFor({ timeout: 60_000 });
   assert.deepEqual(wrong, []);
 });
 
@@ -127,18 +127,18 @@ test('what following has found wrong is named, and finishing asks again', async 
     return route.fulfill({ json: { code: 0, message: 'success', data } });
   });
   await go(page, 'migration/following');
-  await page.getByText('Copying has stood still for 7 s.').waitFor();
+  await page.getByText('Sync has stalled for 7 s.').waitFor();
   await page.getByRole('alert').getByText('is served only by the remote registry').waitFor();
   await isAccessible(page);
   await shoot(page, 'following-differs');
   await page.getByRole('button', { name: 'Finish…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: 'Finish' }).click();
-  await dialog.getByText('The sides are not equal.').waitFor();
+  await dialog.getByText('The registries are out of sync.').waitFor();
   await dialog.getByRole('button', { name: 'Finish anyway' }).waitFor();
   await page.keyboard.press('Escape');
   Object.assign(status, { phase: 'paused', isRestored: true });
-  await page.getByRole('button', { name: 'Follow it anyway…' }).click();
-  await dialog.getByText('Its configs replace those here').waitFor();
+  await page.getByRole('button', { name: 'Sync anyway…' }).click();
+  await dialog.getByText('Its configs replace the local ones').waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -28,7 +28,7 @@ test('a namespace is made, changed and deleted', async () => {
   await page.getByRole('button', { name: 'New namespace' }).click();
   await dialog.getByLabel(/^ID/).fill('stage');
   await dialog.getByLabel('Name', { exact: true }).fill('Staging');
-  await dialog.getByLabel('Description').fill('Before the release');
+  await dialog.getByLabel('Description', { exact: true }).fill('Before the release');
   await confirm(page, 'Create');
   assert.deepEqual(await known(), ['Staging', 'Before the release']);
 
@@ -42,7 +42,7 @@ test('a namespace is made, changed and deleted', async () => {
   const row = page.getByRole('row').filter({ hasText: 'stage' });
   await row.getByRole('button', { name: 'Edit…' }).click();
   await dialog.getByLabel('Name', { exact: true }).fill('Stage');
-  await dialog.getByLabel('Description').fill('');
+  await dialog.getByLabel('Description', { exact: true }).fill('');
   await confirm(page, 'Save');
   assert.deepEqual(await known(), ['Stage', null]);
 
@@ -58,7 +58,7 @@ test('a new namespace begins with the configs of another', async () => {
   const { page, wrong } = await visit(at, 'namespaces');
   await page.getByRole('button', { name: 'New namespace' }).click();
   await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('Copy');
-  await page.getByLabel('Copy configs from').selectOption('public');
+  await page.getByLabel('Clone configs from').selectOption('public');
   await confirm(page, 'Create');
   const { namespace } = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).find(one => one.namespaceShowName === 'Copy');
   assert.equal(await at.server.read('rate', 'DEFAULT_GROUP', namespace), 'limit: 20');
@@ -75,36 +75,36 @@ test('all settings of a namespace are made on a phone, and a reader sees them wi
   await page.getByRole('main').getByRole('link', { name: 'Configs 1' }).waitFor();
   await page.getByLabel('Red').check();
   await page.getByLabel('Key', { exact: true }).fill('db.url');
-  await page.getByRole('button', { name: 'Add the key' }).click();
-  await page.getByRole('button', { name: 'Change the check…' }).click();
+  await page.getByRole('button', { name: 'Add key' }).click();
+  await page.getByRole('button', { name: 'Edit syntax check…' }).click();
   await page.getByRole('dialog').getByRole('combobox').selectOption('refuse');
   await confirm(page, 'Save');
 
-  await page.getByRole('button', { name: 'Set a rule…' }).click();
+  await page.getByRole('button', { name: 'Add rule…' }).click();
   const dialog = page.getByRole('dialog');
-  await dialog.getByText('Could approve (2): nacos, writer').waitFor();
+  await dialog.getByText('Eligible approvers (2): nacos, writer').waitFor();
   await dialog.getByText(/^Relaxing this rule later requires 2 administrators.*assign the role ROLE_ADMIN/).waitFor();
-  await dialog.getByLabel('Others who must approve').selectOption('2');
-  await dialog.getByText(/^Too few: with the author it takes 3 users/).waitFor();
+  await dialog.getByLabel('Required approvals').selectOption('2');
+  await dialog.getByText(/^Not enough approvers: this rule requires 3 users/).waitFor();
   await looksGood(page, 'rule-phone');
-  await dialog.getByLabel('Others who must approve').selectOption('1');
-  await dialog.getByRole('button', { name: 'Cover them too' }).click();
-  await dialog.getByRole('button', { name: 'Cover them too' }).waitFor({ state: 'detached' });
+  await dialog.getByLabel('Required approvals').selectOption('1');
+  await dialog.getByRole('button', { name: 'Require approval for these too' }).click();
+  await dialog.getByRole('button', { name: 'Require approval for these too' }).waitFor({ state: 'detached' });
   await confirm(page, 'Save');
   const { colour, mayDiffer, syntax, rules } = await settingsOf('prod');
   assert.deepEqual([colour, mayDiffer, syntax.mode, rules.length], ['red', ['db.url'], 'refuse', 9]);
   await page.getByText('MCP servers, agents, prompts and skills: 1 approval').waitFor();
   await looksGood(page, 'namespace-phone');
   await go(page, 'namespaces');
-  await page.getByRole('button', { name: 'Approvals in Production: 1 approval' }).waitFor();
+  await page.getByRole('button', { name: 'Approval rules for Production: 1 approval' }).waitFor();
   await looksGood(page, 'namespaces-phone');
 
   const reader = await visit(at, 'namespaces', { user: 'reader' });
-  await reader.page.getByRole('row', { name: /Production.*1 approval.*Refuses errors/ }).getByRole('link', { name: 'Production' }).click();
-  for (const text of ['All configs: 1 approval', 'Refuse it', 'db.url']) await reader.page.getByText(text).waitFor();
+  await reader.page.getByRole('row', { name: /Production.*1 approval.*Reject errors/ }).getByRole('link', { name: 'Production' }).click();
+  for (const text of ['All configs: 1 approval', 'Reject', 'db.url']) await reader.page.getByText(text).waitFor();
   assert.deepEqual(await reader.page.getByRole('main').getByRole('button').allInnerTexts(), []);
   await go(reader.page, 'namespaces/id/public');
-  await reader.page.getByText('No such namespace').waitFor();
+  await reader.page.getByText('Namespace not found').waitFor();
   assert.deepEqual([...wrong, ...reader.wrong], []);
 });
 
@@ -113,12 +113,12 @@ test('the only administrator is told the way out of a rule, and takes it', async
   await at.server.guard('locked', [{ groupName: '', dataId: '', approvals: 1 }]);
   const { page, wrong } = await visit(at, 'namespaces/id/locked', { viewport: { width: 1440, height: 900 } });
   const dialog = page.getByRole('dialog');
-  await page.getByRole('button', { name: 'Change the rule…' }).click();
-  await dialog.getByText(/^Could approve/).waitFor();
+  await page.getByRole('button', { name: 'Edit rule…' }).click();
+  await dialog.getByText(/^Eligible approvers/).waitFor();
   await looksGood(page, 'rule');
   await dialog.getByRole('button', { name: 'Remove' }).click();
-  await dialog.getByRole('button', { name: 'Lower the rule…' }).click();
-  await dialog.getByText(/give yourself the role ROLE_EMERGENCY/).waitFor();
+  await dialog.getByRole('button', { name: 'Relax rule…' }).click();
+  await dialog.getByText(/assign the role ROLE_EMERGENCY to yourself/).waitFor();
   await dialog.getByRole('link', { name: 'Open users and roles' }).waitFor();
   await looksGood(page, 'rule-lower');
   await confirm(page, 'Propose');
@@ -129,11 +129,11 @@ test('the only administrator is told the way out of a rule, and takes it', async
   await go(page, 'namespaces/id/locked');
   // The page may have read the user's rights before the role was given.
   await page.reload();
-  await page.getByText(/Nobody can approve a proposal.*Lower the rule in an emergency/).waitFor();
+  await page.getByText(/not enough approvers.*Use an emergency publish/).waitFor();
   await looksGood(page, 'namespace');
   await page.getByRole('button', { name: 'Delete…' }).click();
-  await dialog.getByRole('button', { name: 'Remove the rule…' }).click();
-  await dialog.getByLabel('Why nobody else can approve it').fill('alone');
+  await dialog.getByRole('button', { name: 'Remove rule…' }).click();
+  await dialog.getByLabel('Reason for skipping approval').fill('alone');
   await confirm(page, 'Publish now');
   await until('the rule is gone', async () => (await settingsOf('locked')).rules.length === 0);
   assert.deepEqual(wrong, []);
@@ -149,7 +149,7 @@ test('a namespace with a rule is deleted in an emergency', async () => {
   await page.getByRole('dialog').getByRole('button', { name: /紧急/ }).click();
   await page.getByRole('dialog').getByRole('textbox').fill('不再使用');
   await confirm(page, '删除 Doomed');
-  await page.getByText('已删除 Doomed。').waitFor();
+  await page.getByText('Doomed 已删除。').waitFor();
   await page.waitForURL(/#\/namespaces$/);
   await looksGood(page, 'namespaces-zh');
   assert.equal((await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'doomed'), false);
@@ -161,9 +161,9 @@ test('while a rule is lowered, the dialog does not count administrators by the l
   await at.server.guard('strict', [{ groupName: '', dataId: '', approvals: 2 }]);
   const { page, wrong } = await visit(at, 'namespaces/id/strict');
   const dialog = page.getByRole('dialog');
-  await page.getByRole('button', { name: 'Change the rule…' }).click();
+  await page.getByRole('button', { name: 'Edit rule…' }).click();
   await dialog.getByText(/^Relaxing this rule later requires 3/).waitFor();
-  await dialog.getByLabel('Others who must approve').selectOption('1');
+  await dialog.getByLabel('Required approvals').selectOption('1');
   await dialog.getByText(/^Relaxing this rule later requires/).waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
 });

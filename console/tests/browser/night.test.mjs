@@ -84,24 +84,24 @@ test('the page says why an instance fails, which service has died, and which clu
   assert.deepEqual(band, [1280, 'rgb(184, 37, 43)']);
   await shoot(page, 'why');
   await go(page, '');
-  await page.getByRole('heading', { name: 'payment has lost its last instance' }).waitFor();
-  await page.getByText('12 clients subscribed to it at that time.').waitFor();
+  await page.getByRole('heading', { name: 'payment lost all instances' }).waitFor();
+  await page.getByText('It had 12 subscribers at the time.').waitFor();
   await isAccessible(page);
   await shoot(page, 'lost');
   // The registry has forgotten it, and it is found all the same.
   await go(page, 'services?state=troubled');
-  await page.getByText('No other service matches').waitFor();
-  await page.getByText('payment lost its last instance:').waitFor();
+  await page.getByText('No other matching services').waitFor();
+  await page.getByText('payment lost all instances:').waitFor();
   await go(page, 'services?state=troubled&name=other');
-  await page.getByText('payment lost its last instance:').waitFor({ state: 'detached' });
+  await page.getByText('payment lost all instances:').waitFor({ state: 'detached' });
   await go(page, 'services');
-  await page.getByText('payment lost its last instance:').waitFor();
+  await page.getByText('payment lost all instances:').waitFor();
   await page.route('**/v3/console/rnacos/services/lost?*', route => route.fulfill({ json: { code: 0, data: [{ namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'payment', atMs, subscribers: 12 }] } }));
   await page.unroute('**/v3/console/ns/instance/list*');
   await page.getByRole('button', { name: /^Search everything/ }).click();
   await page.getByRole('dialog').getByRole('combobox').fill('PAYM');
   await page.getByRole('option', { name: /^payment/ }).click();
-  await page.getByText('It was not deregistered').waitFor();
+  await page.getByText('The last instance was not deregistered').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -110,10 +110,10 @@ test('many lost services take a few rows, and all are counted', async () => {
   const lost = Array.from({ length: 20 }, (_, number) => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: `night-${number}`, atMs: Date.now(), subscribers: 0 }));
   await adding(page, 'rnacos/services', data => Object.assign(data, { pageItems: [], troubled: 0, lost, lostCount: 24 }));
   await go(page, '');
-  await page.getByRole('heading', { name: '24 services have lost their last instance' }).waitFor();
+  await page.getByRole('heading', { name: '24 services lost all instances' }).waitFor();
   assert.equal(await page.getByRole('link', { name: /^night-/ }).count(), 6);
   await page.getByRole('button', { name: 'Show 14 more' }).click();
-  await page.getByText('The latest 20 of 24 are listed.').waitFor();
+  await page.getByText('Showing the latest 20 of 24.').waitFor();
   await isAccessible(page);
   assert.deepEqual(wrong, []);
 });

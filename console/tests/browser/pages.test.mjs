@@ -52,7 +52,7 @@ for (const [name, options] of Object.entries(SCREENS)) {
       await go(page, path);
       await page.getByRole('heading', { level: 1 }).waitFor();
       await loaded();
-      assert.equal(await page.getByText(/could not be loaded|无法加载/).count(), 0, path);
+      assert.equal(await page.getByText(/Failed to load|Could not load|无法加载/).count(), 0, path);
       await fits(page, `${name} ${path}`);
       await looksRight(page, `${name} ${path}`);
       await isAccessible(page);

@@ -21,7 +21,7 @@ test('results come while somebody types, and Enter opens the best one', async ()
   await page.keyboard.type('gateway');
   await option(page, /^gateway\.yaml/).first().waitFor();
   await page.getByRole('group', { name: 'Services' }).getByRole('option', { name: 'gateway' }).waitFor();
-  await page.getByRole('group', { name: 'In the text of configs' }).getByRole('option').first().waitFor();
+  await page.getByRole('group', { name: 'Config content' }).getByRole('option').first().waitFor();
   await isAccessible(page);
   await looksRight(page, 'palette');
   await shoot(page, 'palette');
@@ -33,7 +33,7 @@ test('results come while somebody types, and Enter opens the best one', async ()
   await page.keyboard.press('Enter');
   await page.getByRole('heading', { name: 'gateway-main.yaml', level: 1 }).waitFor();
   await open(page);
-  await page.getByRole('group', { name: 'Opened last' }).getByRole('option', { name: 'gateway.yaml' }).waitFor();
+  await page.getByRole('group', { name: 'Recently opened' }).getByRole('option', { name: 'gateway.yaml' }).waitFor();
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('ArrowUp');
   await page.keyboard.press('Enter');
@@ -48,7 +48,7 @@ releasing('a config is rolled back from anywhere, and that is undone', async () 
   await page.keyboard.type('roll back pool');
   await option(page, 'Roll back pool.yaml in public').click();
   const dialog = page.getByRole('dialog', { name: 'Roll back pool.yaml in public?' });
-  await dialog.getByText('Afterwards').waitFor();
+  await dialog.getByText('After').waitFor();
   await isAccessible(page);
   await shoot(page, 'roll-back');
   await release(page, 'Roll back pool.yaml', { isOwn: true });
@@ -67,12 +67,12 @@ test('a machine is taken out for half an hour, and put back', async () => {
   const { page, wrong } = await visit(at, 'settings', { viewport: { width: 400, height: 800 } });
   await open(page);
   await page.keyboard.type('10.20.0.19');
-  await option(page, /^Take 10\.20\.0\.19 out for 30 minutes/).waitFor();
+  await option(page, /^Take 10\.20\.0\.19 offline for 30 minutes/).waitFor();
   await fits(page, 'palette on a phone');
   await shoot(page, 'palette-phone');
-  await option(page, /^Take 10\.20\.0\.19 out for 30 minutes/).click();
-  assert.equal(await page.getByLabel('For how long').inputValue(), '1800');
-  await confirm(page, 'Take out');
+  await option(page, /^Take 10\.20\.0\.19 offline for 30 minutes/).click();
+  assert.equal(await page.getByLabel('Duration').inputValue(), '1800');
+  await confirm(page, 'Take offline');
   await until('it is out', async () => (await enabled()) === '10.20.0.20');
   await page.getByRole('button', { name: 'Undo' }).click();
   await until('it is back', async () => (await enabled()) === '10.20.0.19,10.20.0.20');
@@ -109,7 +109,7 @@ test('a search for passwords shows none, and offers to change the own one', asyn
   const { page, wrong } = await visit(at, 'settings');
   await open(page);
   await page.keyboard.type('password');
-  await page.getByRole('group', { name: 'In the text of configs' }).getByRole('option', { name: /^db\.yaml.*password: •+$/ }).waitFor();
+  await page.getByRole('group', { name: 'Config content' }).getByRole('option', { name: /^db\.yaml.*password: •+$/ }).waitFor();
   assert.doesNotMatch(await page.content(), /hunter2/);
   assert.match(await page.getByRole('option', { selected: true }).last().innerText(), /^Change your password/);
   await shoot(page, 'palette-password');

@@ -12,23 +12,23 @@ test('a proposal has what somebody else has published while it was written', asy
   await typeAtEnd(page, 'rates.yaml', '1');
   await review(page);
   await publish('a: 7\nb: 1\nc: 1', 'new');
-  await page.getByRole('button', { name: 'Propose, or publish later…' }).click();
-  await page.getByText('Both changes were put together.').waitFor();
+  await page.getByRole('button', { name: 'Propose or schedule…' }).click();
+  await page.getByText('The changes were merged.').waitFor();
   assert.match(await page.locator('.cm-merge-b').innerText(), /a: 7[^]*c: 11/);
-  await page.getByRole('button', { name: 'Propose, or publish later…' }).click();
+  await page.getByRole('button', { name: 'Propose or schedule…' }).click();
   // Somebody is quicker once more, while the reason is typed.
-  await page.getByRole('dialog').getByLabel('Why').fill('for the sale');
+  await page.getByRole('dialog').getByLabel('Change description').fill('for the sale');
   const day = new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10);
-  await page.getByRole('dialog').getByLabel('Publish at').first().fill(day);
+  await page.getByRole('dialog').getByLabel('Scheduled time').first().fill(day);
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('0930');
   await publish('a: 8\nb: 1\nc: 1', 'new');
-  await page.getByRole('dialog').getByRole('button', { name: 'Publish at that time' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Schedule' }).click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   await until('the newest text is there', async () => /a: 8[^]*c: 11/.test(await page.locator('.cm-merge-b').innerText()));
-  await page.getByRole('button', { name: 'Propose, or publish later…' }).click();
-  assert.equal(await page.getByRole('dialog').getByLabel('Why').inputValue(), 'for the sale');
+  await page.getByRole('button', { name: 'Propose or schedule…' }).click();
+  assert.equal(await page.getByRole('dialog').getByLabel('Change description').inputValue(), 'for the sale');
   assert.equal(await page.getByRole('dialog').getByLabel('Publish at: time').inputValue(), '0930');
-  await page.getByRole('dialog').getByLabel('Publish at').first().fill('');
+  await page.getByRole('dialog').getByLabel('Scheduled time').first().fill('');
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('');
   await confirm(page, 'Propose');
   await page.getByRole('heading', { name: 'for the sale', level: 1 }).waitFor();
@@ -54,7 +54,7 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await typeAtEnd(mei.page, 'guarded.yaml', '0');
   await mei.page.getByRole('button', { name: 'Review and propose…' }).click();
   await mei.page.getByRole('button', { name: 'Propose…' }).click();
-  await mei.page.getByRole('dialog').getByLabel('Why').fill('more room');
+  await mei.page.getByRole('dialog').getByLabel('Change description').fill('more room');
   await confirm(mei.page, 'Propose');
   await mei.page.getByText('0 of 1 approvals').first().waitFor();
   assert.equal(await mei.page.getByRole('button', { name: 'Approve' }).count(), 0);
@@ -108,9 +108,9 @@ test('an approver decides on the revision that was shown, although the author re
   await propose({ id, revision: (await known(id)).revision, reason: 'second', changes: [{ ...name, content: 'db: elsewhere' }] });
   // The server refuses it, unless the page has learnt of the new revision and has taken the button away.
   await page.getByRole('dialog').getByRole('button', { name: 'Approve' }).click({ timeout: 1_000 }).catch(() => null);
-  await page.getByRole('dialog').getByText('The proposal was changed after you opened it.').waitFor();
+  await page.getByRole('dialog').getByText('The proposal was updated after you opened it.').waitFor();
   assert.deepEqual((await known(id)).approvals, []);
-  await confirm(page, 'Show the new revision');
+  await confirm(page, 'Show new revision');
   await page.locator('.cm-merge-b').getByText('db: elsewhere').waitFor();
   await page.getByRole('button', { name: 'Approve' }).click();
   await confirm(page, 'Approve');
@@ -144,8 +144,8 @@ test('a proposal shows the rule of a variant, attributes, hidden characters and 
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
   const dropping = await proposer(at.server.token)({ reason: 'no rules', rules: { namespaceId: 'public', rules: [] } });
   await go(page, `proposals/${dropping}`);
-  await page.getByRole('region', { name: 'Rules before' }).getByText('guarded*').waitFor();
-  await page.getByRole('region', { name: 'Proposed rules' }).getByText('No change needs an approval any more.').waitFor();
+  await page.getByRole('region', { name: 'Previous rules' }).getByText('guarded*').waitFor();
+  await page.getByRole('region', { name: 'Proposed rules' }).getByText('Changes will no longer require approval.').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -163,11 +163,11 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await lena.page.getByRole('button', { name: 'Propose a change' }).click();
   await typeAtEnd(lena.page, 'again.yaml', '\npool: 2');
   await lena.page.getByLabel('Tags').fill('blue');
-  await lena.page.getByLabel('Why').fill('a larger pool');
+  await lena.page.getByLabel('Change description').fill('a larger pool');
   await goOn(lena.page);
   const dialog = lena.page.getByRole('dialog');
   for (const text of ['Line 4: Map keys must be unique', 'red → blue']) await dialog.getByText(text).waitFor();
-  assert.equal(await dialog.getByLabel('Publish at').count(), 0);
+  assert.equal(await dialog.getByLabel('Scheduled time').count(), 0);
   await confirm(lena.page, 'Propose anyway');
   await lena.page.getByRole('heading', { name: 'a larger pool' }).waitFor();
   await go(lena.page, 'configs');
@@ -196,11 +196,11 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await lena.page.getByText('0 of 1 approvals').first().waitFor();
   await go(page, new URL(lena.page.url()).hash.slice(2));
   await go(lena.page, rejected);
-  await lena.page.getByRole('link', { name: /^Followed by proposal/ }).waitFor();
+  await lena.page.getByRole('link', { name: /^Superseded by proposal/ }).waitFor();
   await lena.page.locator('.cm-merge-b').getByText('pool: 2', { exact: true }).waitFor();
   assert.equal(await lena.page.getByRole('button', { name: 'Propose again…' }).count(), 0);
   await go(lena.page, 'proposals');
-  await lena.page.getByText('Nothing waits for you').waitFor();
+  await lena.page.getByText('Nothing needs your attention').waitFor();
 
   await approveAndPublish(page);
   assert.equal(await at.server.read('again.yaml'), 'name: a\nhost: b\npool: 1\notherpool: 2');
@@ -208,7 +208,7 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await page.getByRole('button', { name: 'Undo…' }).waitFor();
   await shoot(page, 'published-proposal');
   await page.getByRole('button', { name: 'Undo…' }).click();
-  await page.getByRole('dialog').getByText('will get its earlier text').waitFor();
+  await page.getByRole('dialog').getByText('will return to its previous content').waitFor();
   await confirm(page, 'Propose');
   await page.locator('.cm-merge-a').getByText('otherpool: 2').waitFor();
   await page.getByText('0 of 1 approvals').first().waitFor();
@@ -226,10 +226,10 @@ test('a new variant is compared with the config, whose open page shows it once i
   await confirm(page, 'Publish');
   await at.server.publish('trial.yaml', 'retries: 9', { type: 'yaml' });
   await page.reload();
-  await page.getByLabel('Made from').getByText('retries: 3').waitFor();
+  await page.getByLabel('Base version').getByText('retries: 3').waitFor();
   assert.equal(await page.getByText('Priority').count(), 0);
   // The page asks for proposals every 30 seconds.
-  await config.page.getByText('Everyone else').waitFor({ timeout: 45_000 });
+  await config.page.getByText('Stable version').waitFor({ timeout: 45_000 });
   assert.deepEqual([...wrong, ...config.wrong], []);
 });
 
@@ -238,9 +238,9 @@ test('a time is told with its day and zone, and publishing before it says so', a
   const id = await proposer(at.server.token)({ reason: 'later', atMs, changes: [guarded('later.yaml', { content: 'a: 1' })] });
   const { page, wrong } = await visit(at, `proposals/${id}`, { timezoneId: 'Asia/Shanghai' });
   const day = new Date(atMs).toLocaleDateString('en-US', { timeZone: 'Asia/Shanghai', day: 'numeric' });
-  await page.getByText(new RegExp(`Will be published on \\w{3} ${day} \\w{3}( \\d{4})?, \\d\\d:\\d\\d \\(UTC\\+8\\), in 14 days\\.`)).waitFor();
+  await page.getByText(new RegExp(`Scheduled for \\w{3} ${day} \\w{3}( \\d{4})?, \\d\\d:\\d\\d \\(UTC\\+8\\), in 14 days\\.`)).waitFor();
   await page.getByRole('button', { name: 'Publish now instead…' }).click();
-  await page.getByText('It will be published now, and not on').waitFor();
+  await page.getByText('It will be current, and not on').waitFor();
   await confirm(page, 'Publish now instead');
   assert.equal(await at.server.read('later.yaml'), 'a: 1');
   assert.deepEqual(wrong, []);
@@ -258,7 +258,7 @@ test('a rule that was set meanwhile brings its buttons, and only the role brings
   await page.getByRole('button', { name: /^Roll back to / }).click();
   await at.server.guard('prod');
   await page.getByRole('dialog').getByRole('button', { name: /^Roll back to / }).click();
-  await page.getByText('Others must approve it first').waitFor();
+  await page.getByText('This change requires approval').waitFor();
   assert.deepEqual(await buttons(page), ['Cancel', 'Propose']);
   await isAccessible(page);
   await shoot(page, 'ruled');
@@ -314,12 +314,12 @@ test('an own proposal that was published in an emergency is not called withdrawn
   const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'ravi', password: PASSWORD })).text);
   const id = await proposer(accessToken)({ reason: 'at once', changes: [guarded('guarded-own.yaml', { content: 'a: 1' })] });
   const { page, wrong } = await visit(at, `proposals/${id}`, { user: 'ravi' });
-  await page.getByRole('button', { name: 'Publish in an emergency…' }).click();
-  await page.getByLabel('Why nobody else can approve it').fill('night');
+  await page.getByRole('button', { name: 'Emergency publish…' }).click();
+  await page.getByLabel('Reason for skipping approval').fill('night');
   await confirm(page, 'Publish now');
   await page.getByText('Published in an emergency by ravi').waitFor();
   await go(page, 'proposals?show=all');
-  await page.getByRole('row', { name: /at once.*Published in an emergency/ }).waitFor();
+  await page.getByRole('row', { name: /at once.*Emergency publish/ }).waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -333,7 +333,7 @@ test('a published proposal of a prompt is compared with the version before', asy
   await confirm(page, 'Publish');
   await page.getByText('Published by').waitFor();
   await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
-  assert.equal(await page.getByText('is not kept').count(), 0);
+  assert.equal(await page.getByText('is no longer stored').count(), 0);
   assert.deepEqual(wrong, []);
 });
 
@@ -349,10 +349,10 @@ test('a label that moves is shown with its difference, and the server is named w
   await until('it is published', async () => (await at.server.ask('GET', '/v3/console/rnacos/proposals', { id: proposal }))[0].phase === 'published');
   await go(page, `proposals/${proposal}`);
   await page.getByText('Label “stable”').waitFor();
-  await page.getByText('Published by the server').waitFor();
+  await page.getByText('Published automatically,').waitFor();
   assert.doesNotMatch(await page.getByRole('main').innerText(), /MD5|disabled/);
   await go(page, 'activity?kind=proposals');
-  await page.getByRole('row', { name: /farewell.*Proposal published.*The server, at the given time/ }).waitFor();
+  await page.getByRole('row', { name: /farewell.*Proposal published.*Server \(scheduled\)/ }).waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -365,15 +365,15 @@ test('a proposal that lowers a rule has the emergency, and says when the rules a
   const [first, second] = [await propose('fewer'), await propose('fewer, too')];
   const { page, wrong } = await visit(at, `proposals/${first}`);
   await page.getByText(/too few (administrators|users) can approve/i).waitFor();
-  await page.getByRole('button', { name: 'Publish in an emergency…' }).click();
-  await page.getByLabel('Why nobody else can approve it').fill('night');
+  await page.getByRole('button', { name: 'Emergency publish…' }).click();
+  await page.getByLabel('Reason for skipping approval').fill('night');
   await isAccessible(page);
   await shoot(page, 'rules-emergency');
   await confirm(page, 'Publish now');
   await page.getByText(/^Published in an emergency by nacos/).waitFor();
   assert.deepEqual((await at.server.ask('GET', '/v3/console/rnacos/approvals', { namespaceId })).rules, GUARDED);
   await go(page, `proposals/${second}`);
-  await page.getByText('The rules are already as proposed.').waitFor();
+  await page.getByText('The rules already match this proposal.').waitFor();
   assert.equal(await page.getByText(/Propose the change again|too few/i).count(), 0);
   assert.deepEqual(wrong, []);
 });

@@ -77,7 +77,7 @@ test('on a phone, editing in a difference uncovers only the typed value, and cha
   await typeAtEnd(page, 'phone.yaml', '2');
   await review(page);
   await isCovered(page);
-  await page.getByText('1 covered value has changed.').waitFor();
+  await page.getByText('1 masked value changed.').waitFor();
   await page.getByRole('textbox', { name: 'Your draft' }).focus();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('3');

@@ -288,7 +288,7 @@ export async function review(page) {
   await page.evaluate(() => new Promise(done => setTimeout(() => setTimeout(done), 100)));
   if (!(await next(page).innerText()).startsWith('Review')) return;
   await next(page).click();
-  await page.getByText('Your draft, can be edited here').waitFor({ state: 'attached' });
+  await page.getByText('Your draft (editable)').waitFor({ state: 'attached' });
 }
 
 /** Looks at the change of the open config, and presses the button that publishes or proposes it. */
@@ -312,10 +312,10 @@ export async function release(page, name, { isOwn = false } = {}) {
   if (!UNDER_RULE) return confirm(page, name).then(() => true);
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: /^Propose( anyway)?$/, disabled: false }).waitFor();
-  const emergency = dialog.getByRole('button', { name: 'In an emergency…' });
+  const emergency = dialog.getByRole('button', { name: 'Emergency publish…' });
   if (isOwn || (ruled.turn++ % 2 === 1 && (await emergency.count()) > 0)) {
     await emergency.click();
-    await dialog.getByLabel('Why nobody else can approve it').fill('night');
+    await dialog.getByLabel('Reason for skipping approval').fill('night');
     await confirm(page, 'Publish now');
     return true;
   }
@@ -347,7 +347,7 @@ export async function published(page, line = 'Published to public.', options = {
 /** On the page of a proposal that needs one more approval. */
 export async function approveAndPublish(page) {
   await page.getByRole('button', { name: 'Approve', exact: true }).click();
-  await page.getByRole('dialog').getByLabel('Publish it now, too').check();
+  await page.getByRole('dialog').getByLabel('Also publish now').check();
   await confirm(page, 'Approve and publish');
   await page.getByText(/^Published by /).waitFor();
 }

@@ -34,9 +34,9 @@ test('a service is made, set up and deleted', async () => {
   await page.reload();
   await page.getByText('Only a service without instances can be deleted.').waitFor();
   await page.getByRole('row').filter({ hasText: 'DEFAULT' }).getByRole('button', { name: 'Edit…' }).click();
-  await dialog.getByLabel('Health check of persistent instances').selectOption('HTTP');
-  await dialog.getByLabel('Use the port of the instance').uncheck();
-  await dialog.getByLabel('Other port').fill('8081');
+  await dialog.getByLabel('Health check for persistent instances').selectOption('HTTP');
+  await dialog.getByLabel('Use the instance port').uncheck();
+  await dialog.getByLabel('Custom port').fill('8081');
   await confirm(page, 'Save');
   const cluster = (await described('orders')).clusterMap.DEFAULT;
   assert.deepEqual([cluster.healthChecker.type, cluster.healthyCheckPort, cluster.useInstancePortForCheck], ['HTTP', 8081, false]);
@@ -44,7 +44,7 @@ test('a service is made, set up and deleted', async () => {
 
   await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'orders', ip: '10.0.0.9', port: 80, ephemeral: false });
   await page.getByText('Only a service without instances can be deleted.').waitFor({ state: 'detached' });
-  await page.getByRole('button', { name: 'Delete this service…' }).click();
+  await page.getByRole('button', { name: 'Delete service…' }).click();
   await confirm(page, 'Delete orders');
   await page.getByRole('heading', { name: 'Services', level: 1 }).waitFor();
   const { text } = await at.server.call('GET', '/nacos/v1/ns/service/list', { pageNo: 1, pageSize: 100 });
@@ -71,33 +71,33 @@ test('instances get weights and metadata, and are taken out one by one or togeth
 
   await row('10.1.0.1').getByText('version=2').waitFor();
   await row('10.1.0.1').getByRole('button', { name: 'Edit…' }).click();
-  await dialog.getByText('a deleted line comes back with the registered value').waitFor();
+  await dialog.getByText('Deleting a line restores the registered value').waitFor();
   await dialog.getByLabel('Metadata').fill('');
   await confirm(page, 'Save');
   assert.deepEqual((await instances('pay'))['10.1.0.1'].metadata, { zone: 'a' });
 
   const out = async () => Object.values(await instances('pay')).filter(one => !one.enabled).map(one => one.ip).sort();
-  await row('10.1.0.1').getByRole('button', { name: 'Take out…' }).click();
-  await dialog.getByLabel('For how long').selectOption('1800');
-  await confirm(page, 'Take out');
+  await row('10.1.0.1').getByRole('button', { name: 'Take offline…' }).click();
+  await dialog.getByLabel('Duration').selectOption('1800');
+  await confirm(page, 'Take offline');
   assert.deepEqual(await out(), ['10.1.0.1']);
-  await row('10.1.0.1').getByRole('button', { name: 'Put back' }).click();
-  await page.getByText('3 of 3 instances take traffic.').waitFor();
+  await row('10.1.0.1').getByRole('button', { name: 'Bring online' }).click();
+  await page.getByText('3 of 3 instances receive traffic.').waitFor();
   assert.deepEqual(await out(), []);
 
   for (const ip of ['10.1.0.2', '10.1.0.3']) await page.getByLabel(`Select ${ip}:80`).check();
-  await page.getByRole('button', { name: 'Take out…' }).last().click();
-  await dialog.getByText('One other instance takes over the traffic.').waitFor();
+  await page.getByRole('button', { name: 'Take offline…' }).last().click();
+  await dialog.getByText('1 other instance will receive the traffic.').waitFor();
   // A chosen instance that changes while the dialog is open is still no other one.
   await at.server.ask('PUT', '/v3/console/ns/instance', { serviceName: 'pay', groupName: 'DEFAULT_GROUP', namespaceId: 'public', ip: '10.1.0.2', port: 80, metadata: '{"seen":"again"}' });
   await page.getByText('seen=again').waitFor({ state: 'attached', timeout: 20_000 });
-  await dialog.getByText('One other instance takes over the traffic.').waitFor();
-  await confirm(page, 'Take out');
+  await dialog.getByText('1 other instance will receive the traffic.').waitFor();
+  await confirm(page, 'Take offline');
   assert.deepEqual(await out(), ['10.1.0.2', '10.1.0.3']);
   await shoot(page, 'instances-out');
   for (const ip of ['10.1.0.2', '10.1.0.3']) await page.getByLabel(`Select ${ip}:80`).check();
-  await page.getByRole('button', { name: 'Put back' }).last().click();
-  await page.getByText('3 of 3 instances take traffic.').waitFor();
+  await page.getByRole('button', { name: 'Bring online' }).last().click();
+  await page.getByText('3 of 3 instances receive traffic.').waitFor();
   assert.deepEqual(await out(), []);
   assert.deepEqual(wrong, []);
 });
@@ -105,19 +105,19 @@ test('instances get weights and metadata, and are taken out one by one or togeth
 test('a machine is taken out of all its services and put back', async () => {
   for (const [service, ip] of [['cart', '10.0.0.1'], ['cart', '10.0.0.2'], ['stock', '10.0.0.1']]) await at.server.register(service, ip);
   const { page, wrong } = await visit(at, 'machines?address=10.0.0.1');
-  await page.getByRole('button', { name: 'Take 2 out…' }).click();
-  await page.getByText('These services would have no instance left:').waitFor();
+  await page.getByRole('button', { name: 'Take 2 offline…' }).click();
+  await page.getByText('These services would have no instances left:').waitFor();
   await shoot(page, 'machine');
-  await page.getByRole('button', { name: 'Take out', exact: true }).click();
-  await page.getByRole('button', { name: 'Put 1 back' }).waitFor();
+  await page.getByRole('button', { name: 'Take offline', exact: true }).click();
+  await page.getByRole('button', { name: 'Bring 1 online' }).waitFor();
   const list = async service => JSON.parse((await at.server.call('GET', '/nacos/v1/ns/instance/list', { serviceName: service })).text).hosts.length;
   assert.deepEqual([await list('cart'), await list('stock')], [1, 1], 'the last one of stock stays in');
-  await page.getByRole('button', { name: 'Put 1 back' }).click();
-  await page.getByRole('button', { name: 'Take 2 out…' }).waitFor();
+  await page.getByRole('button', { name: 'Bring 1 online' }).click();
+  await page.getByRole('button', { name: 'Take 2 offline…' }).waitFor();
   assert.equal(await list('cart'), 2);
-  await page.getByText('Put back into service:').waitFor();
+  await page.getByText('Instance brought online:').waitFor();
   await page.getByRole('link', { name: 'cart' }).click();
-  await page.getByText('2 of 2 instances take traffic.').waitFor();
+  await page.getByText('2 of 2 instances receive traffic.').waitFor();
   await isAccessible(page);
   await shoot(page, 'service');
   assert.deepEqual(wrong, []);
@@ -133,7 +133,7 @@ test('two people who change an instance at the same time keep both changes', asy
   const place = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'shared', ip: '10.0.0.5', port: 80, ephemeral: false };
   await at.server.ask('PUT', '/v3/admin/ns/instance/partial', { ...place, enabled: false, metadata: JSON.stringify({ version: '1', zone: 'b' }) });
   // The page has seen it.
-  await page.getByText('Taken out').waitFor({ state: 'attached' });
+  await page.getByText('Offline').waitFor({ state: 'attached' });
   await confirm(page, 'Save');
   const { enabled, weight, metadata } = (await instances('shared'))['10.0.0.5'];
   assert.deepEqual({ enabled, weight, metadata }, { enabled: false, weight: 5, metadata: { version: '2', zone: 'b' } });

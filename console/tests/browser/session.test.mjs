@@ -17,7 +17,7 @@ test('the session ends: the page stays, and a write goes on after the login', as
   await page.getByRole('button', { name: 'New namespace' }).click();
   const dialog = page.getByRole('dialog', { name: 'New namespace' });
   await dialog.getByLabel('Name', { exact: true }).fill('Typed before');
-  await dialog.getByLabel('Description').fill('and not lost');
+  await dialog.getByLabel('Description', { exact: true }).fill('and not lost');
   await context.clearCookies();
   await dialog.getByRole('button', { name: 'Create' }).click();
   await again(page).waitFor();
@@ -25,7 +25,7 @@ test('the session ends: the page stays, and a write goes on after the login', as
   await isAccessible(page);
   await shoot(page, 'login-again');
   await enter(page, 'wrong');
-  await again(page).getByText('User name or password is wrong.').waitFor();
+  await again(page).getByText('Incorrect username or password.').waitFor();
   await enter(page);
   await again(page).waitFor({ state: 'detached' });
   await page.getByRole('link', { name: 'Typed before' }).waitFor();
@@ -74,7 +74,7 @@ test('a dialog keeps what was typed', async () => {
   await name.fill('half a na');
   for (const leave of [() => page.mouse.click(5, 5), () => page.keyboard.press('Escape')]) {
     await leave();
-    await dialog.getByText('Discard what you have typed?').waitFor();
+    await dialog.getByText('Discard your changes?').waitFor();
     await dialog.getByRole('button', { name: 'Keep editing' }).click();
     assert.equal(await name.inputValue(), 'half a na');
   }
@@ -84,7 +84,7 @@ test('a dialog keeps what was typed', async () => {
   await until('the focus is back at the button', () => page.getByRole('button', { name: 'New namespace' }).evaluate(one => one === document.activeElement));
 
   // React keeps the default value of a controlled field, as those of a rule are, equal to what is typed.
-  await page.getByRole('button', { name: /^Approvals in public/ }).click();
+  await page.getByRole('button', { name: /^Approval rules for public/ }).click();
   await dialog.getByRole('button', { name: 'Add a rule' }).click();
   await dialog.getByRole('textbox', { name: 'Group' }).last().fill('pay');
   await page.keyboard.press('Escape');

@@ -29,23 +29,23 @@ releasing('a text goes to production by its keys, and those that may differ stay
   assert.deepEqual(await row.locator('.letter').allInnerTexts(), ['A', 'A', 'B']);
   assert.equal(await page.getByText('same.yaml').count(), 0);
   await row.getByRole('button', { name: 'shop.yaml' }).click();
-  await page.getByText('1 covered value has changed.').waitFor();
+  await page.getByText('1 masked value changed.').waitFor();
   assert.doesNotMatch(await page.content(), /of-test|of-prod/);
-  await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
-  await page.getByRole('dialog').getByText('All values in Production are replaced.').getByRole('link', { name: 'Keys that may differ' }).waitFor();
+  await page.getByRole('button', { name: 'Promote Test to Production…' }).click();
+  await page.getByRole('dialog').getByText('All values in Production are overwritten.').getByRole('link', { name: 'Environment-specific keys' }).waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
-  for (const key of [URL_KEY, PASSWORD_KEY]) await page.getByRole('checkbox', { name: `${key} may differ` }).check();
-  await row.getByText('2 differ as expected').waitFor();
+  for (const key of [URL_KEY, PASSWORD_KEY]) await page.getByRole('checkbox', { name: `${key} is environment-specific` }).check();
+  await row.getByText('2 expected differences').waitFor();
   await until('all stages have the keys', async () => (await Promise.all(['test', 'prod'].map(mayDiffer))).flat().length === 4);
-  await page.getByLabel('Production after publishing').getByText('db-prod').waitFor();
+  await page.getByLabel('Production after promotion').getByText('db-prod').waitFor();
   await isAccessible(page);
   await looksRight(page, 'stages');
   await fits(page, 'stages');
   await shoot(page, 'stages');
   await page.getByRole('button', { name: 'Show passwords' }).first().click();
   await page.getByRole('cell', { name: 'of-prod', exact: true }).waitFor();
-  await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
-  await page.getByRole('dialog').getByText('These keys may differ, and keep their values:').waitFor();
+  await page.getByRole('button', { name: 'Promote Test to Production…' }).click();
+  await page.getByRole('dialog').getByText('These environment-specific keys keep their values:').waitFor();
   await release(page, 'Publish to Production', { isOwn: true });
   await has('one', 'shop.yaml', PROD.replace('10', '32'));
   await releaseAtOnce(page, 'Undo', { isOwn: true });
@@ -63,10 +63,10 @@ releasing('ticked configs are one release, with the keys that a colleague has ch
   const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=many');
   await page.getByRole('checkbox', { name: 'Select all' }).check();
   await at.server.ask('PUT', SETTINGS, { namespaceId: 'prod', allow: JSON.stringify([URL_KEY, PASSWORD_KEY]) });
-  await page.getByRole('button', { name: 'Publish to Production…' }).click();
+  await page.getByRole('button', { name: 'Promote to Production…' }).click();
   const dialog = page.getByRole('dialog');
-  await dialog.getByText(/are left out, since their keys.*many\/broken.yaml/).waitFor();
-  await dialog.getByLabel('Afterwards').getByText('db-prod').waitFor();
+  await dialog.getByText(/are skipped because their environment-specific keys.*many\/broken.yaml/).waitFor();
+  await dialog.getByLabel('After').getByText('db-prod').waitFor();
   await isAccessible(page);
   await shoot(page, 'stages-bring');
   await release(page, 'Publish to Production');
@@ -88,9 +88,9 @@ test('a key that may differ only in the source keeps its value in the target', a
   await at.server.ask('PUT', SETTINGS, { namespaceId: 'test', allow: '["queue"]' });
   const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=queue');
   await page.getByRole('button', { name: 'queue.yaml' }).click();
-  await page.getByLabel('Production after publishing').getByText('of-prod').waitFor();
-  await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
-  await page.getByRole('dialog').getByLabel('Afterwards').getByText('of-prod').waitFor();
+  await page.getByLabel('Production after promotion').getByText('of-prod').waitFor();
+  await page.getByRole('button', { name: 'Promote Test to Production…' }).click();
+  await page.getByRole('dialog').getByLabel('After').getByText('of-prod').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -113,9 +113,9 @@ test('a config that differs and is missing counts under both, and the choice sta
   await shoot(page, 'stages-phone');
   // The address has the choice, and the box follows it a moment later.
   await page.getByRole('checkbox', { name: 'Dev' }).click();
-  await page.getByText('No such config').waitFor();
+  await page.getByText('No matching configs').waitFor();
   await page.reload();
-  await page.getByText('No such config').waitFor();
+  await page.getByText('No matching configs').waitFor();
   assert.deepEqual(wrong, []);
 });
 
@@ -125,12 +125,12 @@ test('the keys that a browser has from before are offered once', async () => {
   const { cluster } = await at.server.ask('GET', '/v3/console/rnacos/session');
   await page.evaluate(key => window.localStorage.setItem(key, '["mail.host"]'), `differing keys:${cluster}`);
   await page.reload();
-  const offer = page.getByRole('button', { name: 'Save them for Dev, Test' });
+  const offer = page.getByRole('button', { name: 'Save for Dev, Test' });
   await offer.click();
   await offer.waitFor({ state: 'detached' });
   assert.ok((await mayDiffer('test')).includes('mail.host'));
   await page.reload();
-  await page.getByLabel('Publish from').waitFor();
+  await page.getByLabel('Promote from').waitFor();
   assert.equal(await offer.count(), 0);
   assert.deepEqual(wrong, []);
 });
@@ -142,7 +142,7 @@ test('a config that the user may not read is not called missing', async () => {
   await at.server.ask('POST', '/v3/auth/permission', { role: 'role-tess', resource: 'prod:open:*', action: 'r' });
   const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=closed', { user: 'tess' });
   await page.locator('label', { hasText: 'No access 1' }).click();
-  for (const name of ['Not the same 0', 'Missing 0', 'Same 0']) await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
+  for (const name of ['Different or missing 0', 'Missing 0', 'Same 0']) await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
   await page.getByRole('row', { name: /closed\.yaml.*no access/ }).waitFor();
   await page.getByRole('button', { name: 'closed.yaml' }).click();
   await page.getByLabel('Content of closed.yaml').waitFor();
@@ -154,7 +154,7 @@ test('a target that is chosen right after the source keeps that source', async (
   await stages();
   const { page, wrong } = await visit(at, 'configs/stages?stages=public,dev,test');
   // In one task, so that the page is not drawn between them.
-  await page.getByLabel('Publish from').evaluate(from => {
+  await page.getByLabel('Promote from').evaluate(from => {
     const [, to] = from.closest('.stages').querySelectorAll('select');
     for (const [select, value] of [[from, 'public'], [to, 'dev']]) {
       select.value = value;
@@ -170,12 +170,12 @@ test('two choices in quick succession are both kept', async () => {
   await stages();
   const { page, wrong } = await visit(at, 'configs/stages?stages=dev,test');
   // In one task, so that the page is not drawn between them.
-  await page.getByLabel('Publish from').evaluate(select => {
+  await page.getByLabel('Promote from').evaluate(select => {
     select.value = 'test';
     select.dispatchEvent(new window.Event('change', { bubbles: true }));
     window.document.querySelector('.of-stages label:last-child input').click();
   });
-  await page.getByLabel('Name or group').fill('a');
+  await page.getByLabel('Data ID or group').fill('a');
   await page.waitForURL(/name=a/);
   assert.match(page.url(), /from=test.*state=same/);
   assert.deepEqual(wrong, []);
@@ -194,9 +194,9 @@ test('the address of a comparison leads here, and all its pages are published at
   }
   await page.getByRole('checkbox', { name: 'Select all' }).click();
   await page.getByText('55 selected').waitFor();
-  await page.getByRole('button', { name: 'Publish to empty…' }).click();
+  await page.getByRole('button', { name: 'Promote to empty…' }).click();
   await release(page, 'Publish to empty');
-  await page.getByText('55 configs are the same everywhere.').waitFor();
+  await page.getByText('55 configs are identical in all selected namespaces.').waitFor();
   assert.equal(await page.getByText('55 selected').count(), 0);
   assert.deepEqual(wrong, []);
 });

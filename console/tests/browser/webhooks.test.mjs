@@ -16,7 +16,7 @@ test('an address that is never contacted is refused when it is saved, and rows o
   await dialog.getByRole('textbox', { name: 'Name' }).fill('Chat');
   // The server itself would be the receiver.
   await dialog.getByRole('textbox', { name: /^Address/ }).fill(`${at.server.address}/hook`);
-  await dialog.getByLabel('Only this namespace').selectOption({ label: 'The shop' });
+  await dialog.getByLabel('Namespace filter').selectOption({ label: 'The shop' });
   await dialog.getByRole('button', { name: 'Create' }).click();
   await dialog.getByText('127.0.0.1 must not be contacted').waitFor();
   await isAccessible(page);

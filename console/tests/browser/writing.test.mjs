@@ -13,7 +13,7 @@ test('both halves of a difference are in sight: in the review, the history and a
   for (const width of [1440, 1024]) {
     const { page, context, wrong } = await visit(at, configPage('long.yaml'), { viewport: { width, height: 900 } });
     await typeAtEnd(page, 'long.yaml', '0');
-    await page.getByText('Review', { exact: true }).click();
+    await page.getByText('Diff', { exact: true }).click();
     await areHalves(page);
     await shoot(page, `difference-${width}`);
     await go(page, `${configPage('long.yaml')}/history`);
@@ -22,11 +22,11 @@ test('both halves of a difference are in sight: in the review, the history and a
     await go(page, configPage('long.yaml'));
     await at.server.publish('long.yaml', `${LONG}\npool: ${width}`, { type: 'yaml' });
     await goOn(page);
-    await page.getByRole('button', { name: 'Take my lines' }).waitFor();
+    await page.getByRole('button', { name: 'Use my changes' }).waitFor();
     await areHalves(page);
     await isAccessible(page);
     await shoot(page, `merge-${width}`);
-    await page.getByRole('button', { name: 'Take my lines' }).click();
+    await page.getByRole('button', { name: 'Use my changes' }).click();
     await published(page);
     assert.match(await at.server.read('long.yaml'), /\npool: \d+0$/);
     assert.deepEqual(wrong, []);
@@ -41,10 +41,10 @@ test('on a narrow screen, the page scrolls to what the button below the text has
   const isInSight = text => until(`${text} is in sight`, () => page.getByText(text).evaluate(one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight));
   await typeAtEnd(page, 'tall.yaml', '0');
   await page.getByRole('button', { name: 'Review and publish…' }).click();
-  await isInSight('Your draft, can be edited here');
+  await isInSight('Your draft (editable)');
   await at.server.publish('tall.yaml', lines('a: 2'), { type: 'yaml' });
   await goOn(page);
-  await isInSight('has published meanwhile');
+  await isInSight('published a new version while you were editing');
   await goOn(page);
   await isInSight('Published to public.');
   assert.deepEqual(wrong, []);
@@ -55,7 +55,7 @@ test('Ctrl+Enter shows the difference before it publishes, and asks when the tex
   const { page, wrong } = await visit(at, configPage('keys.yaml'));
   await typeAtEnd(page, 'keys.yaml', '\nb: 2');
   await page.keyboard.press('Control+Enter');
-  await page.getByText('Your draft, can be edited here').waitFor();
+  await page.getByText('Your draft (editable)').waitFor();
   assert.equal(await at.server.read('keys.yaml'), 'a: 1');
   await page.keyboard.press('Control+Enter');
   await page.getByText('Published to public.').waitFor();
@@ -84,7 +84,7 @@ test('where the syntax check refuses, no button offers to publish a mistake', as
   for (const [name, type] of [['strict.yaml', 'yaml'], ['strict.properties', 'properties']]) await at.server.publish(name, 'pool: 1', { type });
   const { page, wrong } = await visit(at, configPage('strict.yaml'));
   await typeAtEnd(page, 'strict.yaml', '\npool: 2');
-  await page.getByText('public refuses texts with a syntax error. Correct it first.').waitFor();
+  await page.getByText('public rejects configs with syntax errors. Fix the error first.').waitFor();
   assert.equal(await page.locator('.aside button:enabled').count(), 0);
   // The keys lead no further.
   for (let press = 0; press < 2; press += 1) await page.keyboard.press('Control+Enter');
@@ -102,9 +102,9 @@ test('where the syntax check refuses, no button offers to publish a mistake', as
 test('a reason alone is no change, also for Ctrl+Enter', async () => {
   await at.server.publish('reason.txt', 'same');
   const { page, wrong } = await visit(at, configPage('reason.txt'));
-  await page.getByLabel('Why').fill('only a reason');
+  await page.getByLabel('Change description').fill('only a reason');
   await page.keyboard.press('Control+Enter');
-  await page.getByText('Nothing has changed.').waitFor();
+  await page.getByText('No changes.').waitFor();
   await typeAtEnd(page, 'reason.txt', ' and more');
   await published(page);
   const { pageItems } = await at.server.ask('GET', '/v3/console/cs/history/list', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'reason.txt', pageNo: 1, pageSize: 10 });
@@ -121,7 +121,7 @@ test('a syntax check that begins to refuse while somebody writes is told in the 
   await anyway.waitFor();
   await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'later.*', mode: 'refuse' }]) });
   await page.keyboard.press('Control+Enter');
-  await page.getByRole('dialog').getByText('public refuses texts with a syntax error.').waitFor();
+  await page.getByRole('dialog').getByText('public rejects configs with syntax errors.').waitFor();
   await confirm(page, 'Cancel');
   assert.equal(await anyway.count(), 0);
   assert.deepEqual(wrong, []);
@@ -134,7 +134,7 @@ releasing('an undo after the publish of somebody else shows that text, and leads
   await published(page, undefined, { isOwn: true });
   await at.server.publish('overtaken.txt', 'theirs');
   await page.getByRole('button', { name: 'Undo' }).click();
-  const dialog = page.getByRole('dialog', { name: 'This release cannot be taken back' });
+  const dialog = page.getByRole('dialog', { name: 'This release cannot be reverted' });
   await dialog.locator('.cm-merge-b').getByText('theirs').waitFor();
   assert.equal(await dialog.getByRole('button', { name: /Undo|Propose/ }).count(), 0);
   await isAccessible(page);
@@ -154,11 +154,11 @@ for (const level of ['3', '2']) {
     await server.publish('older.txt', 'first', { desc: 'about' });
     const { page, context, wrong } = await visit({ browser: at.browser, server }, configPage('older.txt'));
     await typeAtEnd(page, 'older.txt', ' and second');
-    await page.getByLabel('Description').fill('other');
+    await page.getByLabel('Description', { exact: true }).fill('other');
     await published(page);
     assert.equal(await server.read('older.txt'), 'first and second');
     await page.getByRole('button', { name: 'Undo' }).click();
-    await page.getByText('The previous text is published again.').waitFor();
+    await page.getByText('Reverted to the previous version.').waitFor();
     const found = await server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'older.txt' });
     assert.deepEqual([found.content, found.desc], ['first', 'about']);
     assert.deepEqual(wrong, []);
@@ -172,7 +172,7 @@ test('Tab passes the editor until something is typed, and then indents', async (
   const editor = page.getByLabel('Content of tab.yaml');
   await editor.focus();
   await page.keyboard.press('Tab');
-  assert.ok(await page.getByLabel('Why').evaluate(one => one === document.activeElement));
+  assert.ok(await page.getByLabel('Change description').evaluate(one => one === document.activeElement));
   await editor.focus();
   await page.keyboard.press('Control+Home');
   await page.keyboard.type('b:\n');
@@ -187,16 +187,16 @@ test('Tab passes the editor until something is typed, and then indents', async (
 releasing('description and reason are part of the draft', async () => {
   await at.server.publish('fields.txt', 'text');
   const { page, wrong } = await visit(at, configPage('fields.txt'));
-  await page.getByLabel('Why').fill('after the alarm');
-  await page.getByLabel('Description').fill('Limits');
+  await page.getByLabel('Change description').fill('after the alarm');
+  await page.getByLabel('Description', { exact: true }).fill('Limits');
   await page.getByRole('link', { name: 'History' }).click();
   await page.getByRole('link', { name: 'Content', exact: true }).click();
-  assert.equal(await page.getByLabel('Why').inputValue(), 'after the alarm');
+  assert.equal(await page.getByLabel('Change description').inputValue(), 'after the alarm');
   await page.reload();
-  assert.deepEqual([await page.getByLabel('Why').inputValue(), await page.getByLabel('Description').inputValue()], ['after the alarm', 'Limits']);
+  assert.deepEqual([await page.getByLabel('Change description').inputValue(), await page.getByLabel('Description', { exact: true }).inputValue()], ['after the alarm', 'Limits']);
   await published(page);
   await page.reload();
-  assert.equal(await page.getByLabel('Why').inputValue(), '');
+  assert.equal(await page.getByLabel('Change description').inputValue(), '');
   assert.deepEqual(wrong, []);
 });
 
@@ -207,7 +207,7 @@ releasing('what was published is taken back, and stays as a draft', async () => 
   await published(page, 'Published to public.', { isOwn: true });
   await shoot(page, 'published');
   await releaseAtOnce(page, 'Undo', { isOwn: true });
-  await page.getByText('The previous text is published again.').waitFor();
+  await page.getByText('Reverted to the previous version.').waitFor();
   const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'undo.txt' });
   assert.deepEqual([found.content, found.appName, found.desc, found.configTags], ['first', 'shop', 'about', 'red']);
   assert.equal(await page.getByLabel('Content of undo.txt').innerText(), 'first and second');
@@ -222,13 +222,13 @@ test('who may only read gets no editor', async () => {
   const { page, wrong } = await openPage(at.browser, at.server.address);
   await page.goto(`${at.server.address}/nacos/#/${configPage('read.txt')}`);
   await login(page, 'eve');
-  await page.getByText('You may read this config, but not change it.').waitFor();
+  await page.getByText('You have read-only access to this config.').waitFor();
   const text = page.getByLabel('Content of read.txt');
   await text.getByText('only to read').waitFor();
   await text.click();
   await page.keyboard.type('x');
   assert.equal(await text.innerText(), 'only to read');
-  for (const name of ['Delete…', 'Add a variant', 'Publish to public']) assert.equal(await page.getByRole('button', { name }).count(), 0, name);
+  for (const name of ['Delete…', 'New gray release', 'Publish to public']) assert.equal(await page.getByRole('button', { name }).count(), 0, name);
   await shoot(page, 'reader');
   assert.deepEqual(wrong, []);
 });
@@ -241,10 +241,10 @@ releasing('a link to a deleted or never made config says so', async () => {
   await page.getByText(/By nacos, \d\d:\d\d/).waitFor();
   await shoot(page, 'deleted');
   await page.getByRole('link', { name: 'Restore…' }).click();
-  await page.getByRole('button', { name: /^Restore the text of / }).waitFor();
+  await page.getByRole('button', { name: /^Restore version from / }).waitFor();
   await go(page, configPage('never.txt'));
-  await page.getByText('There is no config with this name').waitFor();
-  await page.getByRole('button', { name: 'Create it' }).click();
+  await page.getByText('Config not found').waitFor();
+  await page.getByRole('button', { name: 'Create config' }).click();
   await typeAtEnd(page, 'never.txt', 'now');
   await published(page);
   assert.equal(await at.server.read('never.txt'), 'now');

@@ -58,13 +58,13 @@ async function findValue({ page, find, click }) {
 async function takeOut({ click, type }) {
   await click('link', 'Machines');
   await type('10.0.0.1');
-  await click('button', 'Take 5 out…');
-  await click('button', 'Take out');
+  await click('button', 'Take 5 offline…');
+  await click('button', 'Take offline');
   for (const service of SERVICES) await until(`${service} has one machine`, async () => (await machinesOf(service)) === '10.0.0.2');
 }
 
 async function putBack({ click }) {
-  await click('button', 'Put 10.0.0.1 back');
+  await click('button', 'Bring 10.0.0.1 online');
   for (const service of SERVICES) await until(`${service} has both machines`, async () => (await machinesOf(service)) === '10.0.0.1,10.0.0.2');
 }
 
@@ -82,7 +82,7 @@ async function allowTeam({ dialog, click, choose, type, press }) {
   // Past two selects, whose first choices are right.
   await press('Tab', 3);
   await type('mails');
-  await choose('Kind', 'Configs');
+  await choose('Resource type', 'Configs');
   await click('button', 'Add permission');
   await dialog.waitFor({ state: 'detached' });
   for (const username of TEAM) {
@@ -102,7 +102,7 @@ async function explainOld({ page, open, click }) {
   // The client listens until the server ends.
   server.call('POST', '/nacos/v1/cs/configs/listener', { 'Listening-Configs': `${dataId}\u0002${GROUP}\u0002${md5}\u0001` }, { 'Long-Pulling-Timeout': '60000' }).catch(() => null);
   await open(dataId);
-  await click('link', 'Who has it');
+  await click('link', 'Listeners');
   // Addresses are the name of the variant.
   await page.getByRole('row', { name: /127\.0\.0\.1.*127\.0\.0\.1/ }).waitFor();
 }
@@ -111,7 +111,7 @@ async function review(hand) {
   await hand.open('other-1');
   await edit(hand, 'other-1', '1');
   await hand.click('button', 'Review and publish…');
-  await hand.page.getByText('Your draft, can be edited here').waitFor();
+  await hand.page.getByText('Your draft (editable)').waitFor();
   await hand.click('button', 'Publish to public');
   await isPublished('other-1', 'size: 11');
 }
@@ -139,10 +139,10 @@ async function tryOut({ page, open, press, type, click }) {
   await page.locator('.cm-content:focus').waitFor();
   await press('Control+End');
   await type('0');
-  await click('button', 'Try it on one client first');
-  await page.getByRole('heading', { name: 'A new text is tried on 127.0.0.11' }).waitFor();
+  await click('button', 'Start gray release (1 client)');
+  await page.getByRole('heading', { name: 'Gray release running on 127.0.0.11' }).waitFor();
   assert.equal(await server.read('other-3'), 'size: 3');
-  await click('button', 'Give it to everybody');
+  await click('button', 'Release to all clients');
   await until('everybody has it', async () => {
     const variants = await server.ask('GET', '/v3/console/cs/config/gray', { namespaceId: 'public', groupName: GROUP, dataId: 'other-3' });
     return variants.length === 0 && (await server.read('other-3')) === 'size: 30';
@@ -155,9 +155,9 @@ async function copy({ page, click, choose }) {
   await choose('Namespace', 'test', page);
   await click('checkbox', /new-1/);
   await click('checkbox', /new-2/);
-  await click('button', 'Copy to namespace…');
-  await choose('To namespace', 'public');
-  await click('button', 'Copy');
+  await click('button', 'Clone…');
+  await choose('Target namespace', 'public');
+  await click('button', 'Clone');
   for (const name of ['new-1', 'new-2']) await isPublished(name, name);
 }
 
@@ -166,8 +166,8 @@ async function explainFailing({ page, click }) {
   const metadata = JSON.stringify({ 'preserved.heart.beat.interval': '500', 'preserved.heart.beat.timeout': '1000', 'preserved.ip.delete.timeout': '600000' });
   const registered = await server.register('ledger', '10.0.0.9', { ephemeral: true, metadata });
   assert.equal(registered.status, 200, registered.text);
-  await page.getByRole('heading', { name: 'ledger has no healthy instance' }).waitFor({ timeout: 60_000 });
-  await click('link', 'Open the service');
+  await page.getByRole('heading', { name: 'ledger has no healthy instances' }).waitFor({ timeout: 60_000 });
+  await click('link', 'Open service');
   await page.getByText(/last heartbeat \d\d:\d\d/).waitFor();
   await server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'ledger', ip: '10.0.0.9', port: 80, ephemeral: true });
 }
@@ -184,7 +184,7 @@ async function revoke({ page, click }) {
 
 async function resetPassword({ page, dialog, click, type }) {
   await click('link', 'Access');
-  await click('button', 'New password…', page.getByRole('row').filter({ hasText: 'eve' }));
+  await click('button', 'Reset password…', page.getByRole('row').filter({ hasText: 'eve' }));
   await type('another password');
   await click('button', 'Change password');
   await dialog.waitFor({ state: 'detached' });
@@ -208,8 +208,8 @@ async function importFile({ page, dialog, click, choose, steps }) {
   await click('button', 'Import…');
   await dialog.getByLabel(/^Zip file/).setInputFiles({ name: 'test.zip', mimeType: 'application/zip', buffer });
   steps.push('Zip file');
-  await choose('Into namespace', 'copy');
-  await dialog.getByText(/^Would be written/).waitFor();
+  await choose('Target namespace', 'copy');
+  await dialog.getByText(/^To be written/).waitFor();
   await click('button', 'Import');
   await isPublished('mail.yaml', 'host: db-7.example', 'mails', 'copy');
 }
@@ -218,9 +218,9 @@ async function restore({ click }) {
   await server.publish('gone.txt', 'kept');
   await server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: GROUP, dataId: 'gone.txt' });
   await click('link', 'Configs');
-  await click('link', 'Deleted');
+  await click('link', 'Deleted configs');
   await click('link', 'gone.txt');
-  await click('button', /^Restore the text of /);
+  await click('button', /^Restore version from /);
   await click('button', 'Restore');
   await isPublished('gone.txt', 'kept');
 }
@@ -232,7 +232,7 @@ async function whoChangedWhat({ page, click, press, type }) {
   await type('other-9');
   await press('Tab');
   await page.getByRole('row').filter({ hasText: 'other-10' }).waitFor({ state: 'detached' });
-  await click('button', 'Difference');
+  await click('button', 'Show diff');
   await page.getByRole('dialog').getByText('size: 99').waitFor();
 }
 
@@ -240,7 +240,7 @@ async function lastNight({ page, click }) {
   await server.publish('other-8', 'size: 88');
   await click('link', 'Activity');
   await click('radio', 'Last 24 hours');
-  await click('button', 'Difference', page.getByRole('row').filter({ hasText: 'other-8' }));
+  await click('button', 'Show diff', page.getByRole('row').filter({ hasText: 'other-8' }));
   await page.getByRole('dialog').getByText('size: 88').waitFor();
 }
 
@@ -251,7 +251,7 @@ async function addNode({ page, click }) {
 
 async function health({ page, click }) {
   await click('link', 'Administration');
-  await page.getByText('The node responds.').waitFor();
+  await page.getByText('The node is reachable.').waitFor();
 }
 
 async function backUp({ page, click }) {
@@ -267,19 +267,19 @@ async function publishTogether(hand) {
   await server.publish('other-4', 'size: 5');
   await hand.click('button', 'Review and publish…');
   await hand.click('button', 'Publish to public');
-  await hand.click('button', 'Take my lines');
+  await hand.click('button', 'Use my changes');
   await hand.click('button', 'Publish to public');
   await isPublished('other-4', 'size: 41');
 }
 
 async function requireLogins({ page, dialog, click }) {
-  await click('link', 'Require logins…');
-  await click('button', 'Require logins…');
+  await click('link', 'Enable authentication…');
+  await click('button', 'Enable authentication…');
   // Those of this test do.
   await dialog.waitFor();
   if (await dialog.getByLabel('Also reject the clients on this list').count()) await click('checkbox', 'Also reject the clients on this list');
-  await click('button', 'Require logins');
-  await page.getByText('Applications must log in.').waitFor();
+  await click('button', 'Enable authentication');
+  await page.getByText('Client authentication is enabled.').waitFor();
 }
 
 /** The same hand for another user, on the first page after a login. Its clicks count, too. */
@@ -311,7 +311,7 @@ async function rollBackAtNight(hand) {
   await server.publish('pay.yaml', 'size: mistaken', { namespaceId: 'prod', type: 'yaml', emergencyReason: 'a sale' });
   const { page, click, type } = await as(hand, 'oncall');
   await click('button', 'Roll back…', page.getByRole('row').filter({ hasText: 'pay.yaml' }).first());
-  await click('button', 'In an emergency…');
+  await click('button', 'Emergency publish…');
   await type('payments fail');
   await click('button', 'Publish now');
   await isPublished('pay.yaml', 'size: 1', GROUP, 'prod');
@@ -334,7 +334,7 @@ async function proposeAndApprove(hand) {
   await click('link', 'a larger cart');
   await page.locator('.cm-merge-b').getByText('size: 10').waitFor();
   await click('button', 'Approve');
-  await click('checkbox', 'Publish it now, too');
+  await click('checkbox', 'Also publish now');
   await click('button', 'Approve and publish');
   await isPublished('cart.yaml', 'size: 10', GROUP, 'prod');
 }
@@ -357,7 +357,7 @@ export const tasks = [
   { name: 'Publish a change to a config, and roll it back', limit: 8, work: publishAndRollBack },
   { name: 'Find which config of all namespaces holds a value', limit: 2, work: findValue },
   { name: 'Take a machine out of the traffic of its five services', limit: 3, work: takeOut },
-  { name: 'Put the machine back', limit: 1, work: putBack },
+  { name: 'Bring the machine online', limit: 1, work: putBack },
   { name: 'Let a team of three users read one group of configs', limit: 8, work: allowTeam },
   { name: 'Find out why a client has an old version of a config', limit: 3, work: explainOld },
   { name: 'Publish a change after a look at the difference', limit: 5, work: review },
@@ -381,5 +381,5 @@ export const tasks = [
   { name: 'Roll back under a rule at night', limit: 4, work: rollBackAtNight },
   { name: 'Propose and approve', limit: 8, work: proposeAndApprove },
   { name: 'Find what waits for me', limit: 1, work: findWaiting },
-  { name: 'Require logins', limit: 4, work: requireLogins },
+  { name: 'Enable authentication', limit: 4, work: requireLogins },
 ];

@@ -103,14 +103,14 @@ test('groups that come and go change what somebody may do', async () => {
   people.groups.delete('bob');
   await page.getByRole('button', { name: 'Log out' }).click();
   await page.getByRole('link', { name: BUTTON }).click();
-  await page.getByText('has not sent the claim “groups”').waitFor();
+  await page.getByText('did not send the group claim “groups”').waitFor();
   await context.close();
 });
 
 test('a logout leads to that of the provider', async () => {
   const { page, context } = await arrive('ann');
   await page.getByRole('button', { name: 'Log out' }).click();
-  const there = page.getByRole('link', { name: 'Log out there too' });
+  const there = page.getByRole('link', { name: 'Log out of the identity provider' });
   await there.waitFor();
   await isAccessible(page);
   await shoot(page, 'logged-out');
@@ -130,7 +130,7 @@ test('administrators see where users come from, and link accounts', async () => 
   await other.page.goto(`${at.proxy.address}/nacos/`);
   await other.page.getByRole('link', { name: BUTTON }).click();
   await answerProvider(other.page, 'dave');
-  await other.page.getByText('Another user has the name of your account.').waitFor();
+  await other.page.getByText('Your username is already taken by another user.').waitFor();
   await shoot(other.page, 'taken');
   const { page, context } = await arrive('carol', at.proxy.address, 'access');
   const row = page.getByRole('row').filter({ hasText: 'carol' });
@@ -165,10 +165,10 @@ test('without the provider, work goes on and local users log in', async () => {
     if (url.startsWith(`${CALLBACK}?`) && people.server.listening) await people.stop();
   };
   await answerProvider(late.page, 'ann');
-  await late.page.getByText('Your identity provider cannot be used right now.').waitFor();
+  await late.page.getByText('The identity provider is unavailable.').waitFor();
   await shoot(late.page, 'silent');
   await late.page.getByRole('link', { name: BUTTON }).click();
-  await late.page.getByText('Your identity provider cannot be used right now.').waitFor();
+  await late.page.getByText('The identity provider is unavailable.').waitFor();
   await login(late.page);
   await ann.page.reload();
   await ann.page.getByRole('link', { name: 'shop.yaml' }).waitFor();

@@ -57,7 +57,7 @@ export function Effective() {
           <input name="user" required defaultValue={params.username} list="known-users" autoComplete="off" />
           <Offered id="known-users" path="v3/auth/user/list" field="username" />
         </Field>
-        <Field name={t('Kind')}>
+        <Field name={t('Resource type')}>
           <select name="kind" defaultValue={filter('kind') || 'config'}>
             <option value="config">{t('Config')}</option>
             <option value="naming">{t('Service')}</option>
@@ -80,9 +80,9 @@ export function Effective() {
         </button>
       </form>
       {params.username === '' ? (
-        <Empty title={t('Choose a user')} />
+        <Empty title={t('Select a user')} />
       ) : (
-        <Loaded query={query} empty={found => !found.exists && <Empty title={t('There is no user “{{name}}”.', { name: found.username })} />}>
+        <Loaded query={query} empty={found => !found.exists && <Empty title={t('User “{{name}}” does not exist.', { name: found.username })} />}>
           {found => (
             <>
               {found.decision && (
@@ -106,7 +106,7 @@ export function Effective() {
                 <Empty title={t('No permissions yet')} about={t('Assign a role to the user, and add permissions to the role.')} />
               ) : (
                 <table>
-                  <Columns names={[t('Resource'), t('Allows'), t('Through role')]} />
+                  <Columns names={[t('Resource'), t('Access level'), t('Granted by role')]} />
                   <tbody>
                     {found.permissions.map(rule => (
                       <tr key={`${rule.role}${rule.resource}${rule.action}`}>

@@ -45,7 +45,7 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
       <RoleField role={role} autoFocus={!role} onType={setTyped} />
       {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
-      <Field name={t('User')} help={t('Separate several users with commas.')}>
+      <Field name={t('User')} help={t('Separate multiple users with commas.')}>
         <input name="user" required autoFocus={!!role} defaultValue={user} list="known-users" autoComplete="off" />
         <Offered id="known-users" path="v3/auth/user/list" field="username" />
       </Field>
@@ -78,7 +78,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
   return (
     <FormDialog title={t('Add a permission')} action={t('Add permission')} onClose={onClose} onDo={add}>
       <RoleWithUser known={role} />
-      <Field name={t('Allows')}>
+      <Field name={t('Access level')}>
         <select name="action">
           {Object.entries(allowed).map(([value, name]) => (
             <option key={value} value={value}>
@@ -96,7 +96,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
       <Field name={t('Group')} help={kind === 'ai' ? t('AI entries have no groups.') : t('Leave empty for all groups. * matches any text.')}>
         <input name="group" className="mono" disabled={kind === 'ai'} />
       </Field>
-      <Field name={t('Kind')}>
+      <Field name={t('Resource type')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           <option value="*">{t('Configs, services and AI')}</option>
           <option value="config">{t('Configs')}</option>
@@ -121,7 +121,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
     <>
       <RoleField role={known} autoFocus onType={setRole} />
       {role !== '' && query.data?.totalCount === 0 && (
-        <Field name={t('First user with this role')} help={t('Nobody has this role yet. It is created when a user gets it.')}>
+        <Field name={t('First member of this role')} help={t('This role does not exist yet. It is created when you assign it to a user.')}>
           <input name="user" required list="known-users" autoComplete="off" />
           <Offered id="known-users" path="v3/auth/user/list" field="username" />
         </Field>

@@ -7,5 +7,5 @@ import { useSession } from '../../session';
 export function useLossText(): (text: string) => string {
   const { t } = useTranslation();
   const { loginsRequired } = useSession();
-  return text => (loginsRequired ? text : t('This applies to the console and the admin API at once. Applications are not affected until logins are required.'));
+  return text => (loginsRequired ? text : t('This applies to the console and the admin API immediately. Applications are not affected until client authentication is enabled.'));
 }

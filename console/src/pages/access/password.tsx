@@ -16,13 +16,13 @@ export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boo
         <input name="password" minLength={8} {...shared} />
       </Field>
       {isOwn && (
-        <Field name={t('Type it again')}>
+        <Field name={t('Confirm password')}>
           <input name="again" {...shared} />
         </Field>
       )}
       <label className="pick">
         <input type="checkbox" checked={isShown} onChange={event => setIsShown(event.target.checked)} />
-        {t('Show what I type')}
+        {t('Show password')}
       </label>
     </>
   );
@@ -31,7 +31,7 @@ export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boo
 /** What was typed into `NewPassword`. */
 export function newPasswordOf(form: FormData): string {
   const password = form.get('password') as string;
-  if (form.has('again') && form.get('again') !== password) throw new Error(i18next.t('The two passwords differ.'));
+  if (form.has('again') && form.get('again') !== password) throw new Error(i18next.t('The passwords do not match.'));
   return password;
 }
 
@@ -50,7 +50,7 @@ export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
         <input type="checkbox" name="keep" />
         {t('Keep existing sessions until they expire')}
       </label>
-      <p className="second">{t('Otherwise everybody who logged in with the old password is logged out at once, also running applications.')}</p>
+      <p className="second">{t('Otherwise all sessions that used the old password end immediately, including those of running applications.')}</p>
     </>
   );
 }

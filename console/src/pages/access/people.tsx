@@ -61,7 +61,7 @@ export function RolesOf({ person }: { person: Person }) {
     <>
       <span className="roles">{inList(person.roles)}</span>
       {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: inList(person.mappedRoles) })}</span>}
-      {person.lacksGroups && <span className="under warn">{t('The identity provider has not sent the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
+      {person.lacksGroups && <span className="under warn">{t('The identity provider did not send the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
     </>
   );
 }
@@ -105,7 +105,7 @@ export function LockButton({ person }: { person: Person }) {
       </button>
       {asks && (
         <FormDialog title={t('Lock {{name}}?', { name: person.username })} action={t('Lock')} danger onClose={() => setAsks(false)} onDo={() => set(true)}>
-          <p className="second">{loss(t('The user is logged out at once, also running applications.'))} {t('Roles and permissions are kept.')}</p>
+          <p className="second">{loss(t('All sessions of this user end immediately, including those of running applications.'))} {t('Roles and permissions are kept.')}</p>
         </FormDialog>
       )}
     </>
@@ -122,7 +122,7 @@ export function Strangers() {
   if (strangers.length === 0) return null;
   return (
     <div className="note">
-      <p>{t('These accounts of the company could not log in, because another user has their name.')}</p>
+      <p>{t('These SSO or LDAP accounts could not log in because their username is already taken.')}</p>
       <ul className="stack">
         {strangers.map(one => (
           <li key={`${one.source} ${one.id}`} className="row">
@@ -137,7 +137,7 @@ export function Strangers() {
       </ul>
       {linked && (
         <FormDialog
-          title={t('Link {{name}} with a user', { name: linked.name || linked.user })}
+          title={t('Link {{name}} to a user', { name: linked.name || linked.user })}
           action={t('Link')}
           onClose={() => setLinked(null)}
           onDo={form => put(`${PATH}/link`, { username: text(form, 'user'), source: linked.source, id: linked.id, name: linked.name }).then(refresh)}
@@ -145,7 +145,7 @@ export function Strangers() {
           <Field name={t('User')}>
             <input name="user" required autoFocus autoComplete="off" defaultValue={linked.user} />
           </Field>
-          <p className="second">{t('From then on, this user logs in with the account of the company. The password here is deleted, so applications that use it are rejected.')}</p>
+          <p className="second">{t('This user will log in with the SSO or LDAP account. The local password is deleted, so applications that use it are rejected.')}</p>
         </FormDialog>
       )}
     </div>

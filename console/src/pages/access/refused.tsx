@@ -58,26 +58,26 @@ export function Refused() {
             <p>
               {found.required ? (
                 <>
-                  <strong>{t('Applications must log in.')}</strong> {t('These clients were rejected during the last day.')}
+                  <strong>{t('Client authentication is enabled.')}</strong> {t('These clients were rejected in the last 24 hours.')}
                 </>
               ) : (
                 <>
-                  <strong>{t('Anyone who can reach this server can read and change configs without a login.')}</strong> {t('These clients would be rejected if logins were required. Require them when this list has been empty for a day.')}
+                  <strong>{t('Anyone who can reach this server can read and change configs without logging in.')}</strong> {t('These clients would be rejected if authentication were enabled. Enable it when this list has been empty for a day.')}
                 </>
               )}{' '}
               {found.setByEnvironment && t('This node is configured with RNACOS_ENABLE_OPEN_API_AUTH, which takes precedence.')}
             </p>
             {!found.setByEnvironment && (
               <button type="button" className="button" onClick={() => setAsks(true)}>
-                {found.required ? t('Stop requiring logins…') : t('Require logins…')}
+                {found.required ? t('Disable authentication…') : t('Enable authentication…')}
               </button>
             )}
           </div>
           {found.requests.length === 0 ? (
-            <Empty title={found.required ? t('No client was rejected') : t('No client would be rejected')} about={t('Connected applications that are idle may send no request for hours.')} />
+            <Empty title={found.required ? t('No client was rejected') : t('No client would be rejected')} about={t('Idle applications may send no requests for hours.')} />
           ) : (
             <table>
-              <Columns names={[t('Address'), t('Application'), [t('Request'), 'no-phone'], [t('Reason'), 'no-phone'], [t('Times'), 'n'], [t('Last seen'), 'n']]} />
+              <Columns names={[t('Address'), t('Application'), [t('Request'), 'no-phone'], [t('Reason'), 'no-phone'], [t('Count'), 'n'], [t('Last seen'), 'n']]} />
               <tbody>
                 {found.requests.map(row => (
                   <tr key={keyOf(row)} className="two">
@@ -101,13 +101,13 @@ export function Refused() {
           )}
           {asks && (
             <FormDialog
-              title={found.required ? t('Stop requiring logins?') : t('Require a login from all applications?')}
-              action={found.required ? t('Stop requiring logins') : t('Require logins')}
+              title={found.required ? t('Disable client authentication?') : t('Require all clients to authenticate?')}
+              action={found.required ? t('Disable authentication') : t('Enable authentication')}
               danger={!found.required && found.requests.length > 0}
               onClose={() => setAsks(false)}
               onDo={form => put('v3/console/rnacos/access/required', { required: !found.required, force: form.get('force') === 'on' }).then(refresh)}
             >
-              <p className="second">{found.required ? t('Then everybody who can reach the ports can read and change configs and services.') : t('From now on, requests without a login are rejected.')}</p>
+              <p className="second">{found.required ? t('Anyone who can reach the ports will be able to read and change configs and services.') : t('Unauthenticated requests will be rejected.')}</p>
               {!found.required && found.requests.length > 0 && (
                 <label className="pick">
                   <input type="checkbox" name="force" />

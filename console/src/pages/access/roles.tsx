@@ -83,12 +83,12 @@ export function Roles() {
           </button>
         )}
       </div>
-      <Loaded query={query} empty={found => found.roles.length === 0 && <Empty title={t('No role matches')} />}>
+      <Loaded query={query} empty={found => found.roles.length === 0 && <Empty title={t('No matching roles')} />}>
         {({ roles, isWhole }) => (
           <>
             {!isWhole && (
               <div className="note warn" role="status">
-                <p>{t('There are more users and permissions than this page can list. Search for a role to see all that it has.')}</p>
+                <p>{t('This list is incomplete. Search for a role to see all its users and permissions.')}</p>
               </div>
             )}
             <table className="role-list">
@@ -137,7 +137,7 @@ function RoleRow({ role: { name: role, users, permissions }, onAsk }: { role: Ro
       </td>
       <td>
         {isAdministrators && <p className="second">{t('Administrator: all permissions')}</p>}
-        {role === 'ROLE_EMERGENCY' && <p className="second">{t('May publish without approvals in an emergency')}</p>}
+        {role === 'ROLE_EMERGENCY' && <p className="second">{t('Can publish without approval in an emergency')}</p>}
         <Some
           all={permissions.map(grant => (
             <li key={`${grant.resource} ${grant.action}`}>
@@ -180,7 +180,7 @@ function RevokeAtOnce({ role, username }: { role: string; username: string }) {
   const tell = useTell();
   const revoke = async (): Promise<void> => {
     await remove('v3/auth/role', { role, username });
-    tell({ text: t('The role {{role}} was revoked from {{user}}.', { role, user: username }), undo: () => post('v3/auth/role', { role, username }) });
+    tell({ text: t('Revoked role {{role}} from {{user}}.', { role, user: username }), undo: () => post('v3/auth/role', { role, username }) });
     await refresh();
   };
   // The second half of a double click may hit the row that has moved up.
@@ -207,8 +207,8 @@ function RevokeRole({ role, username, onClose }: { role: string; username: strin
     >
       <p className="second">
         {isLast
-          ? t('{{name}} is the only administrator, and keeps this role. Give it to another user first.', { name: username })
-          : loss(t('From then on, requests that only this role allows are rejected, also those of running applications.'))}
+          ? t('{{name}} is the only administrator. Assign this role to another user first.', { name: username })
+          : loss(t('Requests that only this role allows will be rejected, including those of running applications.'))}
       </p>
     </FormDialog>
   );
@@ -224,7 +224,7 @@ function RevokePermission({ grant, onClose }: { grant: Grant; onClose: () => voi
       <p>
         <strong>{grant.role}</strong>{punct(': ')}{allowed[grant.action] ?? grant.action}{punct(', ')}<code>{grant.resource}</code>
       </p>
-      <p className="second">{loss(t('All users with this role lose it at once, also running applications.'))}</p>
+      <p className="second">{loss(t('All users with this role lose it immediately, including running applications.'))}</p>
     </FormDialog>
   );
 }

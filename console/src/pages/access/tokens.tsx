@@ -29,7 +29,7 @@ export function Tokens() {
   return (
     <>
       <div className="bar row between">
-        <p className="second">{t('For Prometheus, CI jobs and scripts, which cannot log in every few hours.')}</p>
+        <p className="second">{t('Long-lived credentials for Prometheus, CI jobs and scripts.')}</p>
         {isAdministrator && (
           <button type="button" className="button main" onClick={() => setAdding(true)}>
             {t('New token')}
@@ -75,7 +75,7 @@ export function Tokens() {
             await refresh();
           }}
         >
-          <Field name={t('Name')} help={t('The audit log shows requests with this token under this name.')}>
+          <Field name={t('Name')} help={t('Identifies the token in the audit log.')}>
             <input name="name" required autoFocus />
           </Field>
           <RoleField help={t('The token has the permissions of this role.')} />
@@ -103,7 +103,7 @@ export function Tokens() {
           onClose={() => setEnding(null)}
           onDo={() => remove('v3/console/rnacos/access/tokens', { name: ending.name }).then(refresh)}
         >
-          <p className="second">{t('Requests with this token are rejected from now on.')}</p>
+          <p className="second">{t('Requests with this token will be rejected.')}</p>
         </FormDialog>
       )}
     </>

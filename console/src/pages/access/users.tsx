@@ -36,7 +36,7 @@ export function Users() {
       <Strangers />
       <div className="bar row" role="search">
         <div className="search">
-          <SearchField name="username" label={t('Name')} />
+          <SearchField name="username" label={t('Username')} />
         </div>
         {session.isAdministrator && (
           <button type="button" className="button main" onClick={() => setAsked({ what: 'add', user: '' })}>
@@ -44,7 +44,7 @@ export function Users() {
           </button>
         )}
       </div>
-      <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No user matches')} />}>
+      <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No matching users')} />}>
         {found => (
           <>
             <table>
@@ -67,7 +67,7 @@ export function Users() {
           onClose={close}
           onDo={() => remove('v3/auth/user', { username: asked.user }).then(refresh)}
         >
-          <p className="second">{loss(t('Applications that log in as this user are rejected from now on.'))}</p>
+          <p className="second">{loss(t('Applications that log in as this user will be rejected.'))}</p>
         </FormDialog>
       )}
       {asked?.what === 'role' && <AssignRole user={asked.user} onClose={close} />}
@@ -83,7 +83,7 @@ export function Users() {
           }}
         >
           {asked.what === 'add' && (
-            <Field name={t('Name')}>
+            <Field name={t('Username')}>
               <input name="name" required autoFocus autoComplete="off" />
             </Field>
           )}
@@ -115,7 +115,7 @@ function UserRow({ person, onAsk }: { person: Person; onAsk: (what: Question) =>
       </td>
       <td className="n nowrap">
         <button type="button" className="button" onClick={() => onAsk('password')}>
-          {t('New password…')}
+          {t('Reset password…')}
         </button>{' '}
         {person.isLastAdministrator ? (
           <OnlyAdministrator />

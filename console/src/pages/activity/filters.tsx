@@ -86,8 +86,8 @@ function KindSelect() {
   ];
   const choose = (value: string): void => setFilters(value in KINDS ? { kind: value, action: '' } : { kind: '', action: value });
   return (
-    <select aria-label={t('Kind')} value={action ?? kind ?? ''} onChange={event => choose(event.target.value)}>
-      <option value="">{t('All kinds')}</option>
+    <select aria-label={t('Category')} value={action ?? kind ?? ''} onChange={event => choose(event.target.value)}>
+      <option value="">{t('All categories')}</option>
       {kinds
         .filter(([one, , isOffered]) => isOffered || one === kind)
         .map(([one, name]) => (
@@ -95,7 +95,7 @@ function KindSelect() {
             {name}
           </option>
         ))}
-      <optgroup label={t('One action')}>
+      <optgroup label={t('Specific action')}>
         {action && !(action in ACTS) && <option>{action}</option>}
         {Object.entries(ACTS)
           .filter(([one]) => isAdministrator || !isOfAdministrators(one) || one === action)
@@ -122,7 +122,7 @@ function Period() {
   return (
     <>
       <fieldset className="segments">
-        <legend className="hidden">{t('Period')}</legend>
+        <legend className="hidden">{t('Time range')}</legend>
         {(['', ...RANGES] as const).map(one => (
           <label key={one}>
             <input type="radio" name="range" checked={range === one && !moments} onChange={() => choose(one)} />
@@ -138,7 +138,7 @@ function Period() {
         </div>
       ) : (
         <button type="button" className="button plain" onClick={() => setIsAsked(true)}>
-          {t('Other period…')}
+          {t('Custom range…')}
         </button>
       )}
     </>

@@ -25,8 +25,8 @@ export function Absent({ name }: { name: AiName }) {
   const release = last?.action.endsWith('.delete') ? last.release : null;
   return (
     <>
-      <Missing query={query}>{t('This could not be loaded')}</Missing>
-      <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity tells when and by whom.')}>
+      <Missing query={query}>{t('Failed to load')}</Missing>
+      <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity shows when and by whom.')}>
         {release && (
           <button type="button" className="button main" onClick={() => setRestores(true)}>
             {t('Restore…')}
@@ -34,8 +34,8 @@ export function Absent({ name }: { name: AiName }) {
         )}
       </Empty>
       {restores && (
-        <Release title={t('Restore {{name}}?', { name: name.name })} action={t('Restore')} canWrite done={t('{{name}} is restored.', { name: name.name })} send={route => undo({ release }, route)} onClose={() => setRestores(false)}>
-          <p className="second">{t('It gets back the versions that it had when it was deleted.')}</p>
+        <Release title={t('Restore {{name}}?', { name: name.name })} action={t('Restore')} canWrite done={t('Restored {{name}}.', { name: name.name })} send={route => undo({ release }, route)} onClose={() => setRestores(false)}>
+          <p className="second">{t('This restores all versions that existed when it was deleted.')}</p>
         </Release>
       )}
     </>

@@ -18,7 +18,7 @@ export function Activity({ name }: { name: AiName }) {
     select: ({ pages }) => pages.flatMap(page => page.items),
   });
   return (
-    <Loaded query={query} empty={rows => rows.length === 0 && !query.hasNextPage && <Empty title={t('Nothing here yet')} />}>
+    <Loaded query={query} empty={rows => rows.length === 0 && !query.hasNextPage && <Empty title={t('No activity yet')} />}>
       {rows => (
         <>
           <Acts rows={rows} caption={t('Activity')} />

@@ -30,7 +30,7 @@ export function Agent({ name, card }: { name: AiName; card: Row }) {
       />
       <Endpoints name={name} version={textOf(card.version)} />
       <Section title={t('Skills')}>
-        {skills.length === 0 && <p className="entry-part second">{t('Its card names no skills.')}</p>}
+        {skills.length === 0 && <p className="entry-part second">{t('The Agent Card lists no skills.')}</p>}
         {skills.map((skill, at) => (
           <article key={at} className="entry-item entry-part">
             <h3>

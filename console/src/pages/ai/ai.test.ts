@@ -66,7 +66,7 @@ test('two skills differ in their files, not in their folder or their version', a
 });
 
 test('what is no skill is refused with the reason', async () => {
-  await expect(unzip(new Blob(['plain text that is long enough for the end of a zip file']))).rejects.toThrow('cannot be read');
+  await expect(unzip(new Blob(['plain text that is long enough for the end of a zip file']))).rejects.toThrow('not a valid zip file');
   await expect(unzip(zipOf({ large: Buffer.alloc(51 << 20) }))).rejects.toThrow('50 MiB');
-  await expect(unzip(zipOf({ 'README.md': 'x' })).then(skillIn)).rejects.toThrow('no SKILL.md');
+  await expect(unzip(zipOf({ 'README.md': 'x' })).then(skillIn)).rejects.toThrow('does not contain SKILL.md');
 });

@@ -30,7 +30,7 @@ export function Shown({ entry, children }: { entry: Entry; children?: ReactNode 
     <>
       {version !== wanted && (
         <div className="note warn" role="status">
-          <p>{t('There is no version {{version}}.', { version: wanted })}</p>
+          <p>{t('Version {{version}} does not exist.', { version: wanted })}</p>
         </div>
       )}
       <div className="bar row between">

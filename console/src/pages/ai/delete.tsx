@@ -42,7 +42,7 @@ function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
     return Promise.resolve(STAY);
   };
   return (
-    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Change the labels…')} onClose={onClose} onDo={goOn}>
+    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Edit labels…')} onClose={onClose} onDo={goOn}>
       <p>{t('These labels point to it: {{labels}}', { labels })}</p>
       <p className="second">{t('Move or remove them before you delete the version.')}</p>
     </FormDialog>
@@ -72,7 +72,7 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
       title={isWhole ? t('Delete {{name}} in {{place}}?', facts) : t('Delete version {{version}} of {{name}} in {{place}}?', facts)}
       action={isWhole ? t('Delete {{name}}', facts) : t('Delete version {{version}}', facts)}
       danger
-      done={isWhole ? t('{{name}} is deleted.', facts) : t('Version {{version}} is deleted.', facts)}
+      done={isWhole ? t('Deleted {{name}}.', facts) : t('Deleted version {{version}}.', facts)}
       isReady={!isPending}
       back={isResource(entry) ? restore : undefined}
       send={params => remove(routeOf(entry.kind, isResource(entry) && !isWhole ? '/versions' : ''), { ...params, version })}
@@ -81,9 +81,9 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
       }}
       onClose={onClose}
     >
-      <p className="second">{isWhole ? t('All its versions are deleted. Programs that use it no longer find it.') : t('Programs that ask for this version no longer find it.')}</p>
+      <p className="second">{isWhole ? t('All versions will be deleted. Clients can no longer fetch it.') : t('Clients can no longer fetch this version.')}</p>
       {isResource(entry) && !isPending && (
-        <p className="warn">{content ? t('The server keeps no copy. Until you leave the page, Undo can publish version {{version}} again.', { version: kept }) : t('The server keeps no copy. This cannot be undone.')}</p>
+        <p className="warn">{content ? t('The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.', { version: kept }) : t('The server keeps no copy. This cannot be undone.')}</p>
       )}
       {!isWhole && <Afterwards entry={entry} latest={latestWithout(entry, version)} />}
     </Change>

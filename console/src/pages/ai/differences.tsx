@@ -33,7 +33,7 @@ export function Compared({ name, before, after }: { name: AiName; before: string
 
 export function Differences({ changes, labels }: { changes: Changed[]; labels: [string, string] }) {
   const { t } = useTranslation();
-  if (changes.length === 0) return <p className="entry-part second">{t('Both versions have the same content.')}</p>;
+  if (changes.length === 0) return <p className="entry-part second">{t('The versions are identical.')}</p>;
   return (
     <div className="entry-differences">
       {changes.map((change, at) => (
@@ -53,7 +53,7 @@ function One({ change: { name, before, after }, labels, isFirst }: { change: Cha
       <summary>
         <strong>{revealed(name)}</strong> <span className="tag">{!before ? t('added') : !after ? t('removed') : t('changed')}</span>
       </summary>
-      {!isText && <p className="entry-part second">{t('This file is not text, or too large to show. Its size: {{before}} → {{after}}', { before: sizeOf(before), after: sizeOf(after) })}</p>}
+      {!isText && <p className="entry-part second">{t('This file is binary or too large to display. Size: {{before}} → {{after}}', { before: sizeOf(before), after: sizeOf(after) })}</p>}
       {isText && isOpen && (
         <Suspense fallback={null}>
           <Difference before={withReturnsMarked(before?.text ?? '')} after={withReturnsMarked(after?.text ?? '')} type={(after ?? before)!.type} labels={labels} />

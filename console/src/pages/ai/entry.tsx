@@ -38,7 +38,7 @@ export function EntryPage({ kind }: { kind: AiKind }) {
   return (
     <>
       <Head title={name} path={path} />
-      <Empty title={t('You cannot view this')} about={t('An administrator can grant you permission under Access.')} />
+      <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')} />
     </>
   );
 }
@@ -65,8 +65,8 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
         {entry && canWrite && (
           <div className="row">
             {kind === 'skill' && button('upload', t('Upload a new version…'), 'button main')}
-            {kind !== 'agent' && button('labels', t('Labels…'))}
-            {(kind === 'mcpServer' || kind === 'skill') && !entry.isOff && button('off', t('Switch off…'))}
+            {kind !== 'agent' && button('labels', t('Edit labels…'))}
+            {(kind === 'mcpServer' || kind === 'skill') && !entry.isOff && button('off', t('Disable…'))}
             {button('delete', t('Delete…'), 'button danger')}
           </div>
         )}
@@ -82,8 +82,8 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
       <OpenProposals name={name} />
       {entry?.isOff && (
         <div className="note warn" role="status">
-          <p>{t('It is switched off. Programs do not use it.')}</p>
-          {canWrite && button('on', t('Switch on…'))}
+          <p>{t('This entry is disabled. Clients do not use it.')}</p>
+          {canWrite && button('on', t('Enable…'))}
         </div>
       )}
       {entry && tab === '' && <Unpublished entry={entry} />}
@@ -113,9 +113,9 @@ function Unpublished({ entry }: { entry: Entry }) {
   if (!draft && (entry.latest || entry.versions.length === 0)) return null;
   return (
     <div className="note" role="status">
-      <p>{draft ? t('Version {{version}} is a draft on the server. Programs do not get it yet.', { version: draft }) : t('No version is online. Programs get nothing.')}</p>
+      <p>{draft ? t('Version {{version}} is a draft on the server and is not served to clients.', { version: draft }) : t('No version is online, so clients cannot fetch this entry.')}</p>
       <Link className="button" to={aiVersionsPath(entry.kind, entry.namespaceId, entry.name, draft)}>
-        {t('Show the versions')}
+        {t('Show versions')}
       </Link>
     </div>
   );

@@ -33,14 +33,14 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
   const label = added.label.trim();
   const labels = Object.fromEntries([...new Map([...rows, [label, added.version]])].filter(([name, version]) => name && version));
   const lost = Object.keys(labels).find(name => !usable.includes(labels[name]!));
-  const mistake = label === 'latest' ? t('The server sets the label “latest” by itself.') : lost ? t('Choose a published version for {{label}}, or remove it.', { label: lost }) : '';
+  const mistake = label === 'latest' ? t('The label “latest” is set automatically.') : lost ? t('Select a published version for {{label}}, or remove the label.', { label: lost }) : '';
   const options = usable.map(version => <option key={version}>{version}</option>);
   return (
     <Change
       name={entry}
       title={t('Labels of {{name}} in {{place}}', facts)}
-      action={t('Set the labels')}
-      done={t('The labels are set.')}
+      action={t('Save labels')}
+      done={t('Labels saved.')}
       isReady={mistake === '' && pretty(labels) !== pretty(entry.labels)}
       asked={pretty(labels)}
       back={close => <Labels name={entry} first={entry.labels} onClose={close} />}
@@ -51,7 +51,7 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
       }}
       onClose={onClose}
     >
-      <p className="second">{t('A program can ask for a label such as “stable” in place of a version.')}</p>
+      <p className="second">{t('Clients can request a label such as “stable” instead of a version.')}</p>
       {[...rows].map(([name, version]) => (
         <label key={name} className="row">
           <code className="grow">{name}</code>
@@ -59,12 +59,12 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
           <select aria-label={t('Version of {{label}}', { label: name })} value={version} onChange={event => setMoved(new Map([...moved, [name, event.target.value]]))}>
             {version !== '' && !usable.includes(version) && <option>{version}</option>}
             {options}
-            <option value="">{t('Remove the label')}</option>
+            <option value="">{t('Remove label')}</option>
           </select>
         </label>
       ))}
       {usable.length === 0 ? (
-        <p className="second">{t('No version is online. Programs get nothing.')}</p>
+        <p className="second">{t('No version is online, so clients cannot fetch this entry.')}</p>
       ) : (
         <div className="row">
           <input className="grow" aria-label={t('New label')} placeholder={t('New label')} maxLength={128} value={added.label} onChange={event => setAdded({ ...added, label: event.target.value })} />

@@ -34,9 +34,9 @@ export function List({ kind }: { kind: AiKind }) {
   });
   const canAdd = rights.any('w', 'ai', namespaceId || undefined);
   const about = {
-    mcpServer: t('Tools that language models call. Programs publish their own servers here, and gateways read them.'),
-    agent: t('Agents that other programs find and talk to.'),
-    prompt: t('Texts for language models. Programs get a new version without a release.'),
+    mcpServer: t('Tools for language models. Applications register their MCP servers here, and gateways discover them.'),
+    agent: t('A2A agents that other applications can discover and call.'),
+    prompt: t('Prompt templates for language models. Applications get new versions without a redeployment.'),
     skill: t('Instructions and scripts for coding agents.'),
   }[kind];
   return (
@@ -68,13 +68,13 @@ export function List({ kind }: { kind: AiKind }) {
                   <tr key={`${one.namespaceId} ${one.name}`}>
                     <th scope="row" className="clip">
                       <Link to={aiPath(kind, one.namespaceId, one.name)}>{one.name}</Link>
-                      {one.isOff && <span className="tag">{t('switched off')}</span>}
+                      {one.isOff && <span className="tag">{t('disabled')}</span>}
                     </th>
                     <td className="no-phone second">{one.description}</td>
                     <td>
                       <NamespaceName id={one.namespaceId} />
                     </td>
-                    <td>{one.version ? <code>{one.version}</code> : <span className="second">{t('none online')}</span>}</td>
+                    <td>{one.version ? <code>{one.version}</code> : <span className="second">{t('no version online')}</span>}</td>
                   </tr>
                 ))}
               </tbody>
@@ -93,18 +93,18 @@ function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: stri
   const { t } = useTranslation();
   const [, setFilters] = useFilters();
   const mayRead = useRights().any('r', 'ai');
-  if (!mayRead) return <Empty title={t('You cannot view this')} about={t('An administrator can grant you permission under Access.')} />;
+  if (!mayRead) return <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')} />;
   const about = {
-    mcpServer: t('A server appears when a program publishes it, for example one with Spring AI.'),
-    agent: t('An agent appears when it publishes its card.'),
+    mcpServer: t('An MCP server appears when an application registers it, for example with Spring AI, or after “rnacos mcp put”.'),
+    agent: t('An agent appears when it publishes its Agent Card.'),
     prompt: canAdd ? t('Create one here, or with “rnacos prompt put”.') : undefined,
-    skill: canAdd ? t('Upload a zip file with a SKILL.md, or a folder with “rnacos skill push”.') : undefined,
+    skill: canAdd ? t('Upload a zip file that contains SKILL.md, or push a directory with “rnacos skill push”.') : undefined,
   }[kind];
   return (
-    <Empty title={name ? t('Nothing has this name') : t('Nothing here yet')} about={name ? undefined : about}>
+    <Empty title={name ? t('No matching entries') : t('No activity yet')} about={name ? undefined : about}>
       {namespaceId && (
         <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
-          {t('Look in all namespaces')}
+          {t('Search all namespaces')}
         </button>
       )}
     </Empty>
@@ -126,12 +126,12 @@ function NewPrompt({ namespaceId, onClose }: { namespaceId: string; onClose: () 
       onClose={onClose}
       onDo={async form => {
         const [place, name] = [text(form, 'namespaceId'), text(form, 'name').trim()];
-        if (name === '' || new TextEncoder().encode(name).length > NAME_BYTES_MAX) throw new Error(t('A name has 1 to 128 bytes; a Chinese character takes three.'));
-        if (!rights.ai('w', place, name)) throw new Error(t('Your permissions do not cover the name {{name}}.', { name }));
+        if (name === '' || new TextEncoder().encode(name).length > NAME_BYTES_MAX) throw new Error(t('The name must be 1 to 128 bytes long. A Chinese character is 3 bytes.'));
+        if (!rights.ai('w', place, name)) throw new Error(t('You do not have permission for the name {{name}}.', { name }));
         await go(`${aiPath('prompt', place, name)}?new=true`, { state: FOUND });
       }}
     >
-      <Field name={t('Name')} help={t('Programs ask for the prompt by this name.')}>
+      <Field name={t('Name')} help={t('Clients fetch the prompt by this name.')}>
         <input name="name" required autoFocus />
       </Field>
       <NamespaceField first={namespaceId} />

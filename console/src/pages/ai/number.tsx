@@ -10,9 +10,9 @@ export const isFree = (entry: Entry | null, version: string): boolean => isVersi
 
 export function NumberField({ entry, value, onChange }: { entry: Entry | null; value: string; onChange: (typed: string) => void }) {
   const { t } = useTranslation();
-  const error = !isVersion(value) ? t('A version has three numbers, such as 1.2.0.') : isFree(entry, value) ? undefined : t('Choose a version above {{version}}.', { version: newestOf(entry) });
+  const error = !isVersion(value) ? t('Enter a version such as 1.2.0.') : isFree(entry, value) ? undefined : t('Enter a version higher than {{version}}.', { version: newestOf(entry) });
   return (
-    <Field name={t('New version')} help={t('Programs that name no version get it.')} error={error}>
+    <Field name={t('New version')} help={t('This becomes the default version.')} error={error}>
       <input className="mono" value={value} maxLength={64} onChange={event => onChange(event.target.value.trim())} />
     </Field>
   );

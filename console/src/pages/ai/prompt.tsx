@@ -49,10 +49,10 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
   }
   if (wants) return <Writable name={name} />;
   return (
-    <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity tells when and by whom.')}>
+    <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity shows when and by whom.')}>
       {canWrite && (
         <button type="button" className="button main" onClick={write}>
-          {t('Write this prompt')}
+          {t('Create prompt')}
         </button>
       )}
     </Empty>
@@ -88,7 +88,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const current = async (): Promise<Published | null> => {
     const now = await publishedOf(name);
     if (now.version === writing.base.md5 && now.template === writing.base.text && now.entry?.latest === published.entry?.latest) return now;
-    const user = now.entry?.versions.find(one => one.version === now.version)?.author || t('Somebody');
+    const user = now.entry?.versions.find(one => one.version === now.version)?.author || t('Another user');
     // The draft of a prompt that was deleted stays as it is.
     if (now.version) writing.write(merge(writing.now(), writing.original, plain(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
     writing.rebase(baseOf(now));
@@ -98,7 +98,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
     await refresh();
     return null;
   };
-  const reason = writing.text.trim() === '' ? t('A prompt cannot be empty.') : isMarked ? t('Choose one of the two texts at each mark first.') : !draft.isChanged ? t('Nothing has changed.') : '';
+  const reason = writing.text.trim() === '' ? t('A prompt cannot be empty.') : isMarked ? t('Resolve all conflicts first.') : !draft.isChanged ? t('No changes.') : '';
   const goOn = (): void =>
     void attempt(async () => {
       const before = await current();
@@ -121,13 +121,13 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
       {(theirs !== null || isMarked) && (
         <div className="note warn" role="alert" key={theirs?.version} ref={intoSight}>
           <p>
-            {theirs && <strong>{theirs.version ? t('Version {{version}} by {{user}} is the latest now.', theirs) : t('The prompt was deleted meanwhile.')}</strong>}{' '}
-            {isMarked ? t('You have both changed the same lines: choose at each mark.') : theirs?.version ? t('Both changes were put together. Look at them before you go on.') : t('Your draft is kept.')}
+            {theirs && <strong>{theirs.version ? t('{{user}} published version {{version}}, which is now the latest.', theirs) : t('The prompt was deleted while you were editing.')}</strong>}{' '}
+            {isMarked ? t('You both changed the same lines. Resolve each conflict.') : theirs?.version ? t('The changes were merged. Review the result before you publish.') : t('Your draft is kept.')}
           </p>
           {isMarked &&
             (['mine', 'theirs'] as const).map(whose => (
               <button key={whose} type="button" className="button" onClick={() => writing.write(choose(writing.now(), whose))}>
-                {whose === 'mine' ? t('Take my lines') : t('Take their lines')}
+                {whose === 'mine' ? t('Use my changes') : t('Use their changes')}
               </button>
             ))}
         </div>
@@ -135,10 +135,10 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
       {draft.isOld && !review && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('This is your draft of an older text.')}</strong> {t('Another text was published after you began it.')}
+            <strong>{t('Your draft is based on an outdated version.')}</strong> {t('A newer version was published after you started it.')}
           </p>
           <button type="button" className="button" onClick={() => void attempt(current)}>
-            {t('Put both together')}
+            {t('Merge changes')}
           </button>
         </div>
       )}
@@ -146,7 +146,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
         <div className="fill">
           <div className="bar row between">
             <span className="second">
-              {!writing.base.md5 ? t('New prompt') : draft.isChanged ? t('Your draft, from version {{version}}', { version: writing.base.md5 }) : t('Version {{version}}', { version: writing.base.md5 })}
+              {!writing.base.md5 ? t('New prompt') : draft.isChanged ? t('Your draft, based on version {{version}}', { version: writing.base.md5 }) : t('Version {{version}}', { version: writing.base.md5 })}
             </span>
             <button
               type="button"
@@ -209,7 +209,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
         <Field name={t('Description')}>
           <input value={fields.description} maxLength={2048} onChange={event => setField('description', event.target.value)} />
         </Field>
-        <Field name={t('Tags')} help={t('Separated by commas.')}>
+        <Field name={t('Tags')} help={t('Separate with commas.')}>
           <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
         </Field>
         <button type="submit" className="button wide main" disabled={reason !== ''}>
@@ -219,7 +219,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
           <p className="help">{reason}</p>
         ) : (
           <p className="help no-phone">
-            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('does the same')}
+            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('is the shortcut')}
           </p>
         )}
         <p className="help no-phone">
@@ -228,7 +228,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
       </section>
       <section className="stack">
         <h3>{t('Variables')}</h3>
-        <p className="help">{t('Programs fill in names in double braces, written without spaces.')}</p>
+        <p className="help">{t('Clients substitute variables written in double braces, without spaces.')}</p>
         {draft.variables.map(({ name: variable, defaultValue, description }) => (
           <fieldset key={variable} className="entry-variable">
             <legend>
@@ -245,8 +245,8 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
               />
             </label>
             <label>
-              {t('Meaning')}
-              <input aria-label={t('Meaning of {{name}}', { name: variable })} value={description ?? ''} onChange={event => draft.edit(variable, { description: event.target.value || null })} />
+              {t('Description')}
+              <input aria-label={t('Description of {{name}}', { name: variable })} value={description ?? ''} onChange={event => draft.edit(variable, { description: event.target.value || null })} />
             </label>
           </fieldset>
         ))}

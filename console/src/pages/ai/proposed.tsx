@@ -16,11 +16,11 @@ export function OpenProposals({ name: { kind, namespaceId, name } }: { name: AiN
   return open.map(one => (
     <div key={one.id} className="note" role="status">
       <p>
-        {t('{{user}} has proposed a change:', { user: one.author || t('somebody') })}{' '}
+        {t('{{user}} proposed a change:', { user: one.author || t('another user') })}{' '}
         <Link to={`/proposals/${one.id}`} className="underline">
           {titleOf(one)}
         </Link>{' '}
-        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Will be published on {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
       </p>
     </div>
   ));

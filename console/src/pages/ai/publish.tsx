@@ -42,7 +42,7 @@ export function Publish({ name, before, after, about: { description, tags }, rea
       name={name}
       title={t('Publish {{name}} in {{place}}?', facts)}
       action={t('Publish to {{place}}', facts)}
-      done={staysVersion ? t('Description and tags are published.') : t('Version {{version}} is online.', facts)}
+      done={staysVersion ? t('Published the description and tags.') : t('Version {{version}} is online.', facts)}
       isReady={staysVersion || isFree(entry, version)}
       back={close => (latest ? <RollBack name={name} version={latest} about={old} onClose={close} /> : <Delete name={name} version={version} onClose={close} />)}
       send={params =>

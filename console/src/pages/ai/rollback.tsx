@@ -50,16 +50,16 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
   return (
     <Change
       name={entry}
-      title={isEarlier ? t('Roll back {{name}} in {{place}} to version {{version}}?', facts) : t('Make version {{version}} of {{name}} in {{place}} the latest?', facts)}
-      action={isEarlier ? t('Roll back to version {{version}}', facts) : t('Make {{version}} the latest', facts)}
-      reason={isEarlier ? t('Back to version {{version}}', facts) : undefined}
-      done={next ? t('The content of {{version}} is published as version {{next}}.', { version, next }) : t('Version {{version}} is the latest.', facts)}
+      title={isEarlier ? t('Roll back {{name}} in {{place}} to version {{version}}?', facts) : t('Set version {{version}} of {{name}} in {{place}} as the latest?', facts)}
+      action={isEarlier ? t('Roll back to version {{version}}', facts) : t('Set {{version}} as latest', facts)}
+      reason={isEarlier ? t('Roll back to version {{version}}', facts) : undefined}
+      done={next ? t('Published the content of {{version}} as version {{next}}.', { version, next }) : t('Version {{version}} is the latest.', facts)}
       back={latest !== '' && (close => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)}
       asked={latest}
       send={send}
       onClose={onClose}
     >
-      <p className="second">{next ? t('Its content is published as version {{next}}. Programs that name no version get it.', { next }) : t('Programs that name no version get {{version}}.', facts)}</p>
+      <p className="second">{next ? t('Its content will be published as version {{next}}, which becomes the default version.', { next }) : t('{{version}} becomes the default version.', facts)}</p>
       {isResource(entry) && <ReplacesDraft entry={entry} />}
       {about && <AboutChanges before={aboutOf(entry)} after={about} />}
       <Compared name={entry} before={latest} after={version} />

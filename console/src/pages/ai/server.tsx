@@ -49,7 +49,7 @@ export function Server({ server }: { server: Row }) {
           </table>
         </Section>
       )}
-      <Folded title={t('The whole specification as JSON')}>{() => <CoveredText text={pretty(without(server, 'allVersions'))} type="json" label={t('Specification')} />}</Folded>
+      <Folded title={t('Full specification as JSON')}>{() => <CoveredText text={pretty(without(server, 'allVersions'))} type="json" label={t('Specification')} />}</Folded>
     </>
   );
 }
@@ -66,8 +66,8 @@ function Endpoints({ server }: { server: Row }) {
     return (
       <Section title={t('Endpoints')}>
         <div className="entry-part stack">
-          <p className="second">{t('It has no address: clients start it themselves.')}</p>
-          {server.localServerConfig !== undefined && <CoveredText text={pretty(server.localServerConfig)} type="json" label={t('How clients start it')} />}
+          <p className="second">{t('This server has no endpoint. Clients start it locally.')}</p>
+          {server.localServerConfig !== undefined && <CoveredText text={pretty(server.localServerConfig)} type="json" label={t('Launch command')} />}
         </div>
       </Section>
     );
@@ -75,13 +75,13 @@ function Endpoints({ server }: { server: Row }) {
   const service = rowOf(rowOf(server.remoteServerConfig).serviceRef);
   const [namespaceId, groupName, name] = [textOf(service.namespaceId), textOf(service.groupName), textOf(service.serviceName)];
   const all = [
-    ...listOf(server.frontendEndpoints).map(endpoint => ({ endpoint, side: t('Called by clients') })),
-    ...listOf(server.backendEndpoints).map(endpoint => ({ endpoint, side: t('Serves the tools') })),
+    ...listOf(server.frontendEndpoints).map(endpoint => ({ endpoint, side: t('Frontend endpoints') })),
+    ...listOf(server.backendEndpoints).map(endpoint => ({ endpoint, side: t('Backend endpoints') })),
   ];
   return (
     <Section title={t('Endpoints')} beside={name && rights.one('r', 'naming', namespaceId, groupName, name) && <Link to={servicePath(namespaceId, groupName, name)}>{t('Service {{name}}', { name })}</Link>}>
       {all.length === 0 ? (
-        <p className="entry-part second">{t('No healthy instance that you may see serves this version now.')}</p>
+        <p className="entry-part second">{t('No healthy instance visible to you serves this version.')}</p>
       ) : (
         <table>
           <tbody>
@@ -115,10 +115,10 @@ function Tools({ spec }: { spec: Row }) {
   const [isAll, setIsAll] = useState(false);
   const tools = listOf(spec.tools);
   const found = tools.filter(tool => `${textOf(tool.name)} ${textOf(tool.description)}`.toLowerCase().includes(wanted.trim().toLowerCase()));
-  const search = tools.length > TOOLS_SHOWN && <input type="search" aria-label={t('Find a tool')} placeholder={t('Find a tool')} value={wanted} onChange={event => setWanted(event.target.value)} />;
+  const search = tools.length > TOOLS_SHOWN && <input type="search" aria-label={t('Search tools')} placeholder={t('Search tools')} value={wanted} onChange={event => setWanted(event.target.value)} />;
   return (
     <Section title={t('Tools')} beside={search}>
-      {found.length === 0 && <p className="entry-part second">{tools.length === 0 ? t('This version has no tools.') : t('Nothing has this name')}</p>}
+      {found.length === 0 && <p className="entry-part second">{tools.length === 0 ? t('This version has no tools.') : t('No matching entries')}</p>}
       {found.slice(0, isAll ? undefined : TOOLS_SHOWN).map((tool, at) => (
         <Tool key={at} tool={tool} isOff={rowOf(rowOf(spec.toolsMeta)[textOf(tool.name)]).enabled === false} />
       ))}
@@ -140,7 +140,7 @@ function Tool({ tool, isOff }: { tool: Row; isOff: boolean }) {
     <article className="entry-item">
       <div className="entry-part">
         <h3>
-          <code>{textOf(tool.name)}</code> {isOff && <span className="tag">{t('switched off')}</span>}
+          <code>{textOf(tool.name)}</code> {isOff && <span className="tag">{t('disabled')}</span>}
         </h3>
         <p className="second lines">{textOf(tool.description)}</p>
         {parameters.length === 0 && <p className="help">{t('No parameters.')}</p>}

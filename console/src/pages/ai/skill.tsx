@@ -29,7 +29,7 @@ export function Skill({ files }: { files: Files }) {
       </nav>
       <div className="pad stack">
         <h2 className="mono">{revealed(open)}</h2>
-        {text === null ? <p className="second">{t('This file is not text. Download the skill to open it.')}</p> : <CoveredText key={open} text={text} type={typeOfFile(open)} label={open} />}
+        {text === null ? <p className="second">{t('This is a binary file. Download the skill to open it.')}</p> : <CoveredText key={open} text={text} type={typeOfFile(open)} label={open} />}
       </div>
     </div>
   );

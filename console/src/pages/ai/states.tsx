@@ -33,7 +33,7 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
     ? [t('Take version {{version}} of {{name}} in {{place}} offline?', facts), t('Take {{version}} offline', facts)]
     : isDraft
       ? [t('Publish version {{version}} of {{name}} in {{place}}?', facts), t('Publish {{version}}', facts)]
-      : [t('Put version {{version}} of {{name}} in {{place}} online?', facts), t('Put {{version}} online', facts)];
+      : [t('Bring version {{version}} of {{name}} in {{place}} online?', facts), t('Bring {{version}} online', facts)];
   return (
     <Change
       name={entry}
@@ -46,7 +46,7 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
       send={params => post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })}
       onClose={onClose}
     >
-      {!isOn && <p className="second">{t('Programs that ask for this version no longer get it. It stays stored.')}</p>}
+      {!isOn && <p className="second">{t('Clients can no longer fetch this version. It is not deleted.')}</p>}
       {!isOn && labels && <p className="warn">{t('These labels point to it: {{labels}}', { labels })}</p>}
       <Afterwards entry={entry} latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)} />
     </Change>
@@ -60,11 +60,11 @@ export const latestWithout = (entry: Entry, version: string): string =>
 /** What programs get after a change, and how that differs from what they get now. */
 export function Afterwards({ entry, latest }: { entry: Entry; latest: string }) {
   const { t } = useTranslation();
-  if (latest === '') return <p className="warn">{t('No version will be online. Programs will get nothing.')}</p>;
-  if (latest === entry.latest) return <p className="second">{t('Programs that name no version keep {{version}}.', { version: latest })}</p>;
+  if (latest === '') return <p className="warn">{t('No version will be online, so clients cannot fetch this entry.')}</p>;
+  if (latest === entry.latest) return <p className="second">{t('{{version}} remains the default version.', { version: latest })}</p>;
   return (
     <>
-      <p className="second">{t('Programs that name no version get {{version}}.', { version: latest })}</p>
+      <p className="second">{t('{{version}} becomes the default version.', { version: latest })}</p>
       <Compared name={entry} before={entry.latest} after={latest} />
     </>
   );
@@ -77,15 +77,15 @@ export function Switch({ name, isOn, onClose }: Props) {
   return (
     <Change
       name={name}
-      title={isOn ? t('Switch {{name}} in {{place}} on?', facts) : t('Switch {{name}} in {{place}} off?', facts)}
-      action={isOn ? t('Switch on') : t('Switch off')}
+      title={isOn ? t('Enable {{name}} in {{place}}?', facts) : t('Disable {{name}} in {{place}}?', facts)}
+      action={isOn ? t('Enable') : t('Disable')}
       danger={!isOn}
-      done={isOn ? t('{{name}} is switched on.', facts) : t('{{name}} is switched off.', facts)}
+      done={isOn ? t('Enabled {{name}}.', facts) : t('Disabled {{name}}.', facts)}
       back={close => <Switch name={name} isOn={!isOn} onClose={close} />}
       send={params => (name.kind === 'skill' ? post(routeOf('skill', isOn ? '/online' : '/offline'), { ...params, scope: 'skill' }) : put(routeOf('mcpServer', '/status'), { ...params, enabled: isOn }))}
       onClose={onClose}
     >
-      <p className="second">{isOn ? t('Programs can use it again.') : t('Programs no longer use it, also when a new version is published. Its versions stay stored.')}</p>
+      <p className="second">{isOn ? t('Clients can use it again.') : t('Clients stop using it, even if a new version is published. Its versions are kept.')}</p>
     </Change>
   );
 }

@@ -44,8 +44,8 @@ async function read(t: TFunction, zip: File): Promise<Read> {
   const plain = (entry: string) => Object.fromEntries([...entry.matchAll(/^(\w+):(.*)/g)].map(found => [found[1]!, found[2]!]));
   const fields = rowOf(Object.assign({}, ...entries.map(entry => (parseDocument(entry).errors.length === 0 ? fieldsOf(entry) : plain(entry)))));
   const name = textOf(fields.name).trim();
-  if (!name || !textOf(fields.description).trim()) throw new Error(t('SKILL.md must begin with a name and a description, between two lines “---”.'));
-  if (name.length > 64 || !/^[a-z\d]+(-[a-z\d]+)*$/.test(name)) throw new Error(t('The name {{name}} must have 1 to 64 lower-case letters, digits and single hyphens.', { name }));
+  if (!name || !textOf(fields.description).trim()) throw new Error(t('SKILL.md must start with a name and a description between two “---” lines.'));
+  if (name.length > 64 || !/^[a-z\d]+(-[a-z\d]+)*$/.test(name)) throw new Error(t('The name {{name}} must consist of 1 to 64 lowercase letters, digits and single hyphens.', { name }));
   const version = completed(textOf(fields.version) || textOf(rowOf(fields.metadata).version) || textOf(fieldsOf(files.get(META)?.text ?? '').version));
   return { name, version, files, zip };
 }
@@ -64,17 +64,17 @@ export function Upload({ namespaceId, name, onClose }: { namespaceId: string; na
       onDo={async form => {
         const skill = await read(t, form.get('file') as File);
         const named: AiName = { kind: 'skill', namespaceId: name ? namespaceId : text(form, 'namespaceId'), name: skill.name };
-        if (name && skill.name !== name) throw new Error(t('This file has the skill {{other}}, not {{name}}.', { other: skill.name, name }));
-        if (!rights.ai('w', named.namespaceId, skill.name)) throw new Error(t('Your permissions do not cover the name {{name}}.', { name: skill.name }));
+        if (name && skill.name !== name) throw new Error(t('This file contains the skill {{other}}, not {{name}}.', { other: skill.name, name }));
+        if (!rights.ai('w', named.namespaceId, skill.name)) throw new Error(t('You do not have permission for the name {{name}}.', { name: skill.name }));
         setChosen({ name: named, skill, first: await entryOf(named) });
         return STAY;
       }}
     >
-      <Field name={t('Zip file')} help={t('With a SKILL.md that names and describes the skill. Up to 10 MiB.')}>
+      <Field name={t('Zip file')} help={t('Must contain a SKILL.md with a name and a description. Up to 10 MiB.')}>
         <input type="file" name="file" accept=".zip" required />
       </Field>
       {!name && <NamespaceField first={namespaceId} />}
-      <p className="second">{t('You see which files change before anything is published.')}</p>
+      <p className="second">{t('You can review the changed files before publishing.')}</p>
     </FormDialog>
   );
 }
@@ -124,7 +124,7 @@ function Review({ name, skill, first, onClose }: Chosen & { onClose: () => void 
         }
       </Loaded>
       {changes.length > 0 && !skill.version && <NumberField entry={entry} value={version} onChange={setTyped} />}
-      {changes.length > 0 && skill.version && <p className="second">{t('The files name version {{named}}. They are published as {{version}}.', { named: skill.version, version })}</p>}
+      {changes.length > 0 && skill.version && <p className="second">{t('The files specify version {{named}}, but will be published as {{version}}.', { named: skill.version, version })}</p>}
     </Change>
   );
 }

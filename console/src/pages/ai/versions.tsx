@@ -68,7 +68,7 @@ export function Versions({ entry }: { entry: Entry }) {
       <div className="fill">
         {filter('to') && filter('to') !== chosen.version && (
           <div className="note" role="status">
-            <p>{t('There is no version {{version}}.', { version: filter('to') })}</p>
+            <p>{t('Version {{version}} does not exist.', { version: filter('to') })}</p>
           </div>
         )}
         <div className="bar row between">
@@ -111,12 +111,12 @@ function Actions({ entry, chosen, other, onAsk }: { entry: Entry; chosen: Versio
       {targets.map((one, at) =>
         button(
           { what: 'back', version: one.version },
-          isEarlier(one) ? t('Roll back to version {{version}}…', { version: one.version }) : t('Make {{version}} the latest…', { version: one.version }),
+          isEarlier(one) ? t('Roll back to version {{version}}…', { version: one.version }) : t('Set {{version}} as latest…', { version: one.version }),
           at === 0 && state === 'online' ? 'button main' : 'button',
         ),
       )}
       {state === 'draft' && button({ what: 'online', version }, t('Publish {{version}}…', { version }), 'button main')}
-      {state === 'offline' && button({ what: 'online', version }, t('Put {{version}} online…', { version }))}
+      {state === 'offline' && button({ what: 'online', version }, t('Bring {{version}} online…', { version }))}
       {state === 'online' && entry.kind !== 'agent' && button({ what: 'offline', version }, t('Take {{version}} offline…', { version }))}
       {button({ what: 'delete', version }, t('Delete version {{version}}…', { version }), 'button danger')}
     </span>

@@ -30,8 +30,8 @@ const DEFLATED = 8;
 /** A size that stands in the extra field of Zip64. */
 const IN_ZIP64 = 0xffffffff;
 
-const tooLarge = (): Error => new Error(i18next.t('A skill can have 500 files, 10 MiB packed and 50 MiB unpacked.'));
-const unreadable = (): Error => new Error(i18next.t('This file cannot be read as a zip file.'));
+const tooLarge = (): Error => new Error(i18next.t('A skill is limited to 500 files, 10 MiB compressed and 50 MiB uncompressed.'));
+const unreadable = (): Error => new Error(i18next.t('This file is not a valid zip file.'));
 
 const isOfMacos = (path: string): boolean => path.split('/').some(part => part === '__MACOSX' || part === '.DS_Store' || part.startsWith('._'));
 
@@ -127,7 +127,7 @@ export async function unzip(zip: Blob): Promise<Files> {
 export function skillIn(files: Files): Files {
   const paths = [...files.keys()].sort();
   const [main] = paths.filter(path => path === MAIN || path.endsWith(`/${MAIN}`)).sort((one, other) => one.split('/').length - other.split('/').length);
-  if (main === undefined) throw new Error(i18next.t('There is no SKILL.md in this file.'));
+  if (main === undefined) throw new Error(i18next.t('This file does not contain SKILL.md.'));
   const folder = main.slice(0, -MAIN.length);
   const inside = [main, ...paths.filter(path => path !== main && path.startsWith(folder))];
   return new Map(inside.map(path => [path.slice(folder.length), files.get(path)!]));

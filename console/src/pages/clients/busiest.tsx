@@ -24,16 +24,16 @@ export function Busiest() {
   const why = ({ delayed, delayedBy }: Busy['clients'][number]): string => {
     const values = { delayed: number(delayed), number: /\d+/.exec(delayedBy)?.[0] };
     if (delayedBy === 'pressure') return t('{{delayed}} delayed: the node is overloaded', values);
-    return delayedBy.endsWith('(observed)') ? t('{{delayed}} beyond limit {{number}}', values) : t('{{delayed}} delayed by limit {{number}}', values);
+    return delayedBy.endsWith('(observed)') ? t('{{delayed}} over limit {{number}}', values) : t('{{delayed}} delayed by limit {{number}}', values);
   };
   return (
-    <Loaded query={query} empty={found => found.clients.length === 0 && found.silent.length === 0 && <Empty title={t('No client has sent a request')} />}>
+    <Loaded query={query} empty={found => found.clients.length === 0 && found.silent.length === 0 && <Empty title={t('No recent requests')} />}>
       {found => (
         <>
           <SilentNodes ids={found.silent} />
           <table>
             <Columns
-              names={[t('Address'), t('Application'), [t('Mostly'), 'no-phone'], [t('Requests'), 'n no-phone'], [t('Per second'), 'n'], [t('Cost per second'), 'n no-phone'], [t('Action'), 'hidden']]}
+              names={[t('Address'), t('Application'), [t('Top request'), 'no-phone'], [t('Requests'), 'n no-phone'], [t('Per second'), 'n'], [t('Cost per second'), 'n no-phone'], [t('Action'), 'hidden']]}
             />
             <tbody>
               {found.clients.map(row => (
@@ -52,14 +52,14 @@ export function Busiest() {
                   <td className="n no-phone">{number(row.costPerSecond)}</td>
                   <td className="n nowrap">
                     <button type="button" className="button" onClick={() => setLimiting(row.address)}>
-                      {t('Limit…')}
+                      {t('Set limit…')}
                     </button>
                   </td>
                 </tr>
               ))}
             </tbody>
           </table>
-          <div className="foot">{t('Requests over HTTP and gRPC during the last five minutes.')} {t('A read costs 1, a write 5; large answers and searches cost more.')}</div>
+          <div className="foot">{t('HTTP and gRPC requests in the last five minutes.')} {t('A read costs 1 and a write costs 5. Large responses and searches cost more.')}</div>
           {limiting && <LimitDialog address={limiting} onClose={() => setLimiting('')} />}
         </>
       )}

@@ -46,7 +46,7 @@ export function Connected() {
       </div>
       <Loaded
         query={query}
-        empty={found => found.totalCount === 0 && found.silent.length === 0 && <Empty title={t('No client is connected')} about={t('SDKs of Nacos from version 2.0 on connect over gRPC. Older ones are under “Busiest”.')} />}
+        empty={found => found.totalCount === 0 && found.silent.length === 0 && <Empty title={t('No connected clients')} about={t('Nacos SDKs 2.0 and later connect over gRPC. Older SDKs are listed under “Top clients”.')} />}
       >
         {found => (
           <>
@@ -74,7 +74,7 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
             return (
               <tr key={idOf(one)}>
                 <th scope="row">
-                  <Link to={`/client/${encodeURIComponent(idOf(one))}`}>{titleOf(one, registered[at]) || t('Without a name')}</Link>
+                  <Link to={`/client/${encodeURIComponent(idOf(one))}`}>{titleOf(one, registered[at]) || t('Unnamed')}</Link>
                   {one.count > 1 && <span className="under">{t('{{count}} processes', { count: one.count })}</span>}
                 </th>
                 <td className="mono">

@@ -37,7 +37,7 @@ export function Limits() {
   return (
     <>
       <div className="bar row between">
-        <p className="second">{t('Requests beyond a limit wait for up to two seconds, and are then refused.')}</p>
+        <p className="second">{t('Requests over a limit are delayed for up to two seconds, then rejected.')}</p>
         {isAdministrator && (
           <button type="button" className="button main" onClick={() => setAdding(true)}>
             {t('New limit')}
@@ -47,13 +47,13 @@ export function Limits() {
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No limits')} />}>
         {found => (
           <table>
-            <Columns names={[t('Limit'), t('Clients'), t('At most'), [t('Until'), 'no-phone'], [t('Action'), 'hidden']]} />
+            <Columns names={[t('Limit'), t('Clients'), t('Maximum'), [t('Until'), 'no-phone'], [t('Action'), 'hidden']]} />
             <tbody>
               {found.map(limit => (
                 <tr key={limit.number}>
                   <th scope="row">
                     {limit.number}
-                    {limit.observes && <span className="tag">{t('only counts')}</span>}
+                    {limit.observes && <span className="tag">{t('monitor only')}</span>}
                   </th>
                   <td>
                     <span className="mono">{limit.address}</span> {limit.user}
@@ -79,7 +79,7 @@ export function Limits() {
           onClose={() => setEnding(null)}
           onDo={() => remove(LIMITS, { number: ending.number }).then(refresh)}
         >
-          <p className="second">{t('It no longer delays its clients.')}</p>
+          <p className="second">{t('Its clients will no longer be throttled.')}</p>
         </FormDialog>
       )}
     </>
@@ -93,15 +93,15 @@ export function LimitDialog({ address, onClose }: { address: string; onClose: ()
   const tell = useTell();
   const add = async (form: FormData): Promise<void> => {
     const { number } = await post<{ number: number }>(LIMITS, Object.fromEntries(form) as Record<string, string>);
-    tell({ text: t('Limit {{number}} was added.', { number }) });
+    tell({ text: t('Added limit {{number}}.', { number }) });
     await refresh();
   };
   return (
     <FormDialog title={t('New limit')} action={t('Add limit')} onClose={onClose} onDo={add}>
-      <Field name={t('Address')} help={t('An address or a network. The figures hold for each address on each node.')}>
+      <Field name={t('Address')} help={t('An IP address or network. Limits apply per address and per node.')}>
         <input name="address" className="mono" defaultValue={address} autoFocus={!address} />
       </Field>
-      <Field name={t('User')} help={t('Administrators and health checks obey no limit.')}>
+      <Field name={t('User')} help={t('Administrators and health checks are exempt.')}>
         <input name="user" />
       </Field>
       <Field name={t('Requests per second')}>
@@ -113,17 +113,17 @@ export function LimitDialog({ address, onClose }: { address: string; onClose: ()
       <Field name={t('Connections')}>
         <input name="connections" type="number" min={0} />
       </Field>
-      <Field name={t('Lasts for')}>
+      <Field name={t('Duration')}>
         <select name="seconds" defaultValue={3600}>
           <option value={3600}>{t('1 hour')}</option>
           <option value={8 * 3600}>{t('8 hours')}</option>
-          <option value="">{t('Until it is removed')}</option>
+          <option value="">{t('Until removed')}</option>
         </select>
       </Field>
-      <Field name={t('Beyond the limit')}>
+      <Field name={t('When exceeded')}>
         <select name="observe">
-          <option value="false">{t('Delay and refuse')}</option>
-          <option value="true">{t('Only count')}</option>
+          <option value="false">{t('Delay, then reject')}</option>
+          <option value="true">{t('Monitor only')}</option>
         </select>
       </Field>
     </FormDialog>

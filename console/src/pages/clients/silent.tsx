@@ -7,7 +7,7 @@ export function SilentNodes({ ids }: { ids: number[] }) {
   if (ids.length === 0) return null;
   return (
     <div className="note warn" role="status">
-      <p>{t('The clients of nodes {{nodes}} are missing because the nodes did not respond.', { count: ids.length, nodes: inList(ids) })}</p>
+      <p>{t('Clients of nodes {{nodes}} are not listed because the nodes did not respond.', { count: ids.length, nodes: inList(ids) })}</p>
     </div>
   );
 }

@@ -17,11 +17,11 @@ export function Absent({ name, canWrite, onWrite }: { name: ConfigName; canWrite
   return (
     <Loaded query={query}>
       {({ pageItems: [last] }) => {
-        const deleted = last && { user: last.srcUser ?? last.srcIp ?? t('somebody'), time: moment(last.modifyTime, i18n.language) };
+        const deleted = last && { user: last.srcUser ?? last.srcIp ?? t('another user'), time: moment(last.modifyTime, i18n.language) };
         return (
           <Empty
-            title={deleted ? t('This config was deleted') : t('There is no config with this name')}
-            about={deleted ? t('By {{user}}, {{time}}. Its history has the text.', deleted) : t('Check the name, the group and the namespace in the address.')}
+            title={deleted ? t('This config was deleted') : t('Config not found')}
+            about={deleted ? t('Deleted by {{user}}, {{time}}. You can restore it from its history.', deleted) : t('Check the Data ID, group and namespace in the URL.')}
           >
             {deleted && (
               <Link to={`${configPath(name)}/history`} className="button main">
@@ -30,7 +30,7 @@ export function Absent({ name, canWrite, onWrite }: { name: ConfigName; canWrite
             )}
             {canWrite && (
               <button type="button" className="button" onClick={onWrite}>
-                {t('Create it')}
+                {t('Create config')}
               </button>
             )}
           </Empty>

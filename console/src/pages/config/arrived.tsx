@@ -21,7 +21,7 @@ export function Arrived({ sent: { change, release, warnings = [] }, onUndone }: 
   return (
     <div className={`note ${warnings.length > 0 ? 'warn' : 'good'}`} role="status" ref={intoSight}>
       <p>
-        <strong>{variant ? t('Published to {{place}}, only for {{who}}.', { place, who: who(variant) }) : t('Published to {{place}}.', { place })}</strong> <Arrival targets={[change]} />{' '}
+        <strong>{variant ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(variant) }) : t('Published to {{place}}.', { place })}</strong> <Arrival targets={[change]} />{' '}
         {warnings.map(one => sentence(inOwnWords(one))).join(' ')}
       </p>
       {change.before && <UndoButton made={{ release, changes: [change] }} onUndone={onUndone} />}

@@ -49,18 +49,18 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   if (!config && variants.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
   const choice = variants.length > 0 && (
     <fieldset className="segments">
-      <legend className="hidden">{t('Who gets this text')}</legend>
+      <legend className="hidden">{t('Version to edit')}</legend>
       {[undefined, ...variants].map(one => (
         <label key={one?.grayName ?? FORMAL}>
           <input type="radio" name="variant" checked={shown?.grayName === one?.grayName} onChange={() => setVariant(one?.grayName ?? FORMAL)} />
-          {one ? who(one) : t('Everyone else')}
+          {one ? who(one) : t('Stable version')}
         </label>
       ))}
     </fieldset>
   );
   const addition = config && canWrite && (
     <button type="button" className="button plain" onClick={() => setAdding(true)}>
-      {t('Add a variant (gray release)')}
+      {t('New gray release (beta)…')}
     </button>
   );
   return (
@@ -86,7 +86,7 @@ function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Pub
   return (
     <>
       <div className="note" role="status">
-        <p>{t('You may read this config, but not change it. An administrator can give you the right, under Access.')}</p>
+        <p>{t('You have read-only access to this config. An administrator can grant write access under Access.')}</p>
         <button type="button" className="button" onClick={onPropose}>
           {t('Propose a change')}
         </button>
@@ -160,14 +160,14 @@ function Draft({ name, published, variant, addition }: DraftProps) {
       {theirs && (
         <div className="note warn" role="alert" key={theirs.md5} ref={intoSight}>
           <p>
-            <strong>{t('{{user}} has published meanwhile.', { user: theirs.user })}</strong>{' '}
+            <strong>{t('{{user}} published a new version while you were editing.', { user: theirs.user })}</strong>{' '}
             {isMarked
-              ? t('You have both changed the same lines: choose at each mark.')
+              ? t('You both changed the same lines. Resolve each conflict.')
               : taken === 'mine'
-                ? t('In the lines that both have changed, yours were taken, and theirs would be lost. Look at the difference and publish.')
+                ? t('Conflicts were resolved with your changes, which overwrite theirs. Review the diff before you publish.')
                 : taken === 'theirs'
-                  ? t('In the lines that both have changed, theirs were taken. Look at the difference and publish.')
-                  : t('Both changes were put together. Look at them before you go on.')}
+                  ? t('Conflicts were resolved with their changes. Review the diff before you publish.')
+                  : t('The changes were merged. Review the result before you publish.')}
           </p>
           {isMarked &&
             (['mine', 'theirs'] as const).map(whose => (
@@ -180,7 +180,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
                   setTaken(whose);
                 }}
               >
-                {whose === 'mine' ? t('Take my lines') : t('Take the lines of {{user}}', { user: theirs.user })}
+                {whose === 'mine' ? t('Use my changes') : t('Use changes by {{user}}', { user: theirs.user })}
               </button>
             ))}
         </div>
@@ -188,17 +188,17 @@ function Draft({ name, published, variant, addition }: DraftProps) {
       {newer && (
         <div className="note warn" role="status">
           <p>
-            <strong>{t('This is your draft of an older text.')}</strong> {t('Another text was published after you began it.')}
+            <strong>{t('Your draft is based on an outdated version.')}</strong> {t('A newer version was published after you started it.')}
           </p>
           <button type="button" className="button" onClick={() => void attempt(publishing.isCurrent)}>
-            {t('Put both together')}
+            {t('Merge changes')}
           </button>
         </div>
       )}
       {publishing.sent && <Arrived sent={publishing.sent} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={intoSight}>
-          <p>{t('The previous text is published again. Yours is a draft.')}</p>
+          <p>{t('Reverted to the previous version. Your changes are kept as a draft.')}</p>
         </div>
       )}
       <div className="split">
@@ -245,7 +245,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
                         setReview(reviews);
                       }}
                     />
-                    {reviews ? t('Review') : t('Edit')}
+                    {reviews ? t('Diff') : t('Edit')}
                   </label>
                 ))}
               </fieldset>
@@ -258,7 +258,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
                 after={text}
                 edition={edition}
                 type={fields.type}
-                labels={[t('Published'), t('Your draft, can be edited here')]}
+                labels={[t('Published'), t('Your draft (editable)')]}
                 onChange={writing.typed}
               />
             ) : (
@@ -279,7 +279,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
           onGoOn={goOn}
         />
       </div>
-      {dialog && <Release {...dialog} title={t('Release {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
+      {dialog && <Release {...dialog} title={t('Publish {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
     </>
   );
 }
@@ -337,9 +337,9 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
   const isRefused = useIsRefused(name, mistake !== null && text !== writing.original);
   const reasons: [boolean, string][] = [
     [isEmpty, t('A config cannot be empty.')],
-    [theirs !== null && hasMarks(text), t('Choose one of the two texts at each mark first.')],
-    [!writing.isChanged && !isNew, t('Nothing has changed.')],
-    [isRefused, t('{{place}} refuses texts with a syntax error. Correct it first.', { place })],
+    [theirs !== null && hasMarks(text), t('Resolve all conflicts first.')],
+    [!writing.isChanged && !isNew, t('No changes.')],
+    [isRefused, t('{{place}} rejects configs with syntax errors. Fix the error first.', { place })],
   ];
   const reason = reasons.find(([holds]) => holds)?.[1] ?? '';
   const isBarred = busy || isFormatting || reason !== '';
@@ -354,10 +354,10 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
     >
       <section className="stack">
         <h2>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
-        {published.rights.approvals > 0 && <p className="second">{t('{{count}} others must approve it', { count: published.rights.approvals })}</p>}
-        {variant && <p className="second">{t('Only for {{who}}', { who: who(variant) })}</p>}
-        {!variant && published.variants.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: published.variants.map(who).join(punct('; ')) })}</p>}
-        <Field name={t('Why')} help={t('Shown in the history.')}>
+        {published.rights.approvals > 0 && <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>}
+        {variant && <p className="second">{t('Gray version for {{who}}', { who: who(variant) })}</p>}
+        {!variant && published.variants.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: published.variants.map(who).join(punct('; ')) })}</p>}
+        <Field name={t('Change description')} help={t('Shown in the history.')}>
           <textarea rows={2} maxLength={512} value={fields.why} onChange={event => setField('why', event.target.value)} />
         </Field>
         {!variant && (
@@ -385,23 +385,23 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
       )}
       <section className="stack">
         <button type="submit" className={`button wide ${isRisky ? 'final' : 'main'}`} disabled={isBarred}>
-          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : variant ? t('Publish this variant') : t('Publish to {{place}}', { place })}
+          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : variant ? t('Publish gray version') : t('Publish to {{place}}', { place })}
         </button>
         {reason ? (
           <p className="help">{reason}</p>
         ) : (
           <p className="help no-phone">
-            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('does the same')}
+            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('is the shortcut')}
           </p>
         )}
         {!needsOthers && (
           <button type="button" className="button wide" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'propose' })}>
-            {t('Propose, or publish later…')}
+            {t('Propose or schedule…')}
           </button>
         )}
         {published.canWrite && needsOthers && published.rights.emergency && (
           <button type="button" className="button wide danger" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'emergency' })}>
-            {t('Publish in an emergency…')}
+            {t('Emergency publish…')}
           </button>
         )}
         {error && (
@@ -427,13 +427,13 @@ function Trial({ name, isDisabled, onBegin }: { name: ConfigName; isDisabled: bo
   const step = useFirstStep(name);
   if (!step) return null;
   const { address, reached, all } = step;
-  if (reached === all) return <p className="help">{t('All {{all}} clients are at {{address}}, so a trial there would reach everybody.', { all, address })}</p>;
+  if (reached === all) return <p className="help">{t('A gray release by IP address is not possible: all {{all}} clients are at {{address}}.', { all, address })}</p>;
   return (
     <>
       <button type="button" className="button wide" disabled={isDisabled} onClick={onBegin}>
-        {reached === 1 ? t('Try it on one client first') : t('Try it on {{reached}} clients first', { reached })}
+        {reached === 1 ? t('Start gray release (1 client)') : t('Start gray release ({{reached}} clients)', { reached })}
       </button>
-      <p className="help">{t('{{address}} gets the text: {{reached}} of {{all}} clients. Then you see the difference, and go on or stop.', { address, reached, all })}</p>
+      <p className="help">{t('Publishes to {{address}} only ({{reached}} of {{all}} clients). You can then continue or stop the gray release.', { address, reached, all })}</p>
     </>
   );
 }

@@ -39,7 +39,7 @@ export function GiveToAll({ name, published: { rights }, variant: shown, atOnce,
   const who = useVariantName()(shown);
   const [kept, setKept] = useState<Kept>('theirs');
   const query = useQuery({ queryKey: ['story', name, shown.grayName], queryFn: () => presentOf(name, shown), gcTime: 0 });
-  const title = t('Give the text of {{who}} to everybody?', { who });
+  const title = t('Release the gray version for {{who}} to all clients?', { who });
   if (!query.data) {
     return (
       query.error && (
@@ -57,28 +57,28 @@ export function GiveToAll({ name, published: { rights }, variant: shown, atOnce,
   const content = merged && kept !== 'none' ? withEndsOf(variant.content, merged.conflicts > 0 ? choose(merged.text, kept) : merged.text) : variant.content;
   const together: [Kept, string][] = merged?.conflicts
     ? [
-        ['theirs', t('Put both together. Where both have changed a line, keep the published one')],
-        ['mine', t('Put both together. Where both have changed a line, take that of the variant')],
+        ['theirs', t('Merge, and resolve conflicts with the stable version')],
+        ['mine', t('Merge, and resolve conflicts with the gray version')],
       ]
-    : [['theirs', t('Put both together')]];
+    : [['theirs', t('Merge changes')]];
   return (
     <Release
       title={title}
-      action={t('Give it to everybody')}
+      action={t('Release to all clients')}
       changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey }), changeOf(name, variant, null)]}
       asked={kept}
       allowed={rights}
       atOnce={atOnce && !isOlder && variant.md5 === shown.md5}
-      reason={joined([reason, t('Tried on {{who}}', { who })])}
-      done={t('Everybody gets the text of {{who}} now.', { who })}
+      reason={joined([reason, t('Gray release on {{who}}', { who })])}
+      done={t('Released the gray version for {{who}} to all clients.', { who })}
       onClose={onClose}
     >
-      <p className="second">{t('All clients get the text of {{who}}, and the variant ends.', { who })}</p>
+      <p className="second">{t('The gray version for {{who}} becomes the stable version, and the gray release ends.', { who })}</p>
       {isOlder && (
         <fieldset className="stack">
-          <legend className="warn">{t('{{user}} has published another text since this variant began.', { user: config.createUser ?? t('somebody') })}</legend>
+          <legend className="warn">{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</legend>
           {merged &&
-            [...together, ['none', t('Take the text of the variant as it is. The later changes are lost')] as const].map(([one, label]) => (
+            [...together, ['none', t('Use the gray version as is, and discard the later changes')] as const].map(([one, label]) => (
               <label key={one} className="pick">
                 <input type="radio" name="kept" checked={kept === one} onChange={() => setKept(one)} />
                 {label}
@@ -95,16 +95,16 @@ export function End({ name, published: { config, rights }, variant, atOnce, onCl
   const who = useVariantName()(variant);
   return (
     <Release
-      title={t('End this variant?')}
-      action={t('End the variant')}
+      title={t('Stop this gray release?')}
+      action={t('Stop gray release')}
       danger
       changes={[changeOf(name, variant, null)]}
       allowed={rights}
       atOnce={atOnce}
-      done={t('The variant for {{who}} has ended.', { who })}
+      done={t('Stopped the gray release for {{who}}.', { who })}
       onClose={onClose}
     >
-      <p className="second">{config ? t('Its clients will get the text for everyone else.') : t('Its clients will find nothing: there is no text for everyone else.')}</p>
+      <p className="second">{config ? t('Its clients return to the stable version.') : t('There is no stable version, so its clients can no longer fetch this config.')}</p>
     </Release>
   );
 }

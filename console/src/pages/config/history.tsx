@@ -47,7 +47,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
     },
   });
   return (
-    <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No history')} about={t('It begins with the first change after the creation.')} />}>
+    <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No history')} about={t('The history starts with the first change after the config was created.')} />}>
       {found => {
         const rows = found.pageItems;
         const formal = rows.filter(one => one.publishType !== 'gray');
@@ -138,7 +138,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   const label = (row: HistoryRow, isOlder: boolean): string => {
     const facts = { time: exact(row.modifyTime, i18n.language), user: row.srcUser ?? row.srcIp ?? '–' };
     const variant = variantOf(row);
-    if (variant) return t('Only for {{who}}: {{time}}, {{user}}', { who: who(variant), ...facts });
+    if (variant) return t('Gray version for {{who}}: {{time}}, {{user}}', { who: who(variant), ...facts });
     return isOlder ? t('Older: {{time}}, {{user}}', facts) : t('Newer: {{time}}, {{user}}', facts);
   };
   const ofNewer = (first: HistoryRow): string => {
@@ -153,15 +153,15 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake);
   const actionOf = (row: HistoryRow): string => {
     const time = exact(row.modifyTime, i18n.language);
-    if (!published.config) return t('Restore the text of {{time}}…', { time });
+    if (!published.config) return t('Restore version from {{time}}…', { time });
     if (!isOneChange || row !== before.data) return t('Roll back to {{time}}…', { time });
-    return newer === NOW ? t('Undo this change: roll back to {{time}}…', { time }) : t('Undo this and all later changes: roll back to {{time}}…', { time });
+    return newer === NOW ? t('Revert this change: roll back to {{time}}…', { time }) : t('Revert this and all later changes: roll back to {{time}}…', { time });
   };
   return (
     <>
       <div className="bar row between">
         <span className="second">
-          {isAlone ? isOnly && t('This is the only version.') : isEqual && t('Both texts are the same.')}{' '}
+          {isAlone ? isOnly && t('This is the only version.') : isEqual && t('The versions are identical.')}{' '}
           {isOfMistake && t('The older version was rolled back.')}
         </span>
         {published.canWrite && (
@@ -210,21 +210,21 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const variant = variantOf(row);
   const current = variant ? published.variants.find(one => one.grayName === row.grayName) : published.config;
   const place = useNamespaceName()(name.namespaceId);
-  const user = row.srcUser ?? row.srcIp ?? t('somebody');
+  const user = row.srcUser ?? row.srcIp ?? t('another user');
   const facts = { name: name.dataId, place, time: exact(row.modifyTime, i18n.language) };
   return (
     <Release
-      title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : variant ? t('Start the variant for {{who}} again?', { who: who(variant) }) : t('Restore {{name}}?', facts)}
+      title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : variant ? t('Restart the gray release for {{who}}?', { who: who(variant) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
       // A variant that is still there keeps its present clients.
       changes={[changeOf(name, current, row.content ?? '', attributesThen(row, current), current ? undefined : variant)]}
       allowed={published.rights}
-      reason={t('Back to the text of {{time}}', { time: stamp(row.modifyTime) })}
-      done={variant ? t('Published to {{place}}, only for {{who}}.', { place, who: who(current && 'grayName' in current ? current : variant) }) : t('Published to {{place}}.', { place })}
+      reason={t('Roll back to the version from {{time}}', { time: stamp(row.modifyTime) })}
+      done={variant ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : variant) }) : t('Published to {{place}}.', { place })}
       onDone={onDone}
       onClose={onClose}
     >
-      <p>{[row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('A version by {{user}}', { user }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
+      <p>{[row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('Version by {{user}}', { user }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
     </Release>
   );
 }

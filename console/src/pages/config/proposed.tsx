@@ -30,11 +30,11 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
       <div className="stack grow">
         {open.slice(0, NAMED_MAX).map(one => (
           <p key={one.id}>
-            {t('{{user}} has proposed a change:', { user: one.author || t('somebody') })}{' '}
+            {t('{{user}} proposed a change:', { user: one.author || t('another user') })}{' '}
             <Link to={`/proposals/${one.id}`} className="underline">
               {titleOf(one)}
             </Link>{' '}
-            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Will be published on {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
           </p>
         ))}
         {open.length > NAMED_MAX && <Link to="/proposals?show=open">{t('and {{count}} more', { count: open.length - NAMED_MAX })}</Link>}

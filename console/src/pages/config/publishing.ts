@@ -71,10 +71,10 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
 
   /** Puts the changes of both together, to be looked at. */
   const bringTogether = (text: string, now: Config | Variant | null): void => {
-    const user = (now && 'createUser' in now && now.createUser) || t('somebody');
+    const user = (now && 'createUser' in now && now.createUser) || t('another user');
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
     setTheirs(other);
-    writing.write(merge(text, plain(base.text), plain(other.text), { mine: t('your text'), theirs: user }).text);
+    writing.write(merge(text, plain(base.text), plain(other.text), { mine: t('your draft'), theirs: user }).text);
     onReview(true);
     setState(IDLE);
     // Tags and description that only the others have changed are theirs from now on.

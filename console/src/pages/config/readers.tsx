@@ -38,7 +38,7 @@ export function Readers({ name, published }: { name: ConfigName; published: Publ
       query={query}
       empty={found =>
         found.listening === 0 &&
-        published.variants.length === 0 && <Empty title={t('Nobody listens to this config')} about={t('Clients that only read it once are not listed.')} />
+        published.variants.length === 0 && <Empty title={t('No listeners')} about={t('Clients that fetch the config without listening are not listed.')} />
       }
     >
       {found => <All name={name} published={published} found={found} atMs={query.dataUpdatedAt} />}
@@ -50,7 +50,7 @@ export function Readers({ name, published }: { name: ConfigName; published: Publ
 function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Found; atMs: number }) {
   const { t } = useTranslation();
   const { listening, current, clients, silent } = found;
-  const counted = t('{{current}} of {{all}} are up to date', { current, all: listening });
+  const counted = t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
   const trial = published.variants.find(one => ruleOf(one).type === 'beta');
   const { have, apart } = spreadOf(found);
   const late = clients.filter(one => !one.isCurrent);
@@ -60,20 +60,20 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
       {trial && <Rollout name={name} published={published} variant={trial} found={found} />}
       <div className="section">
         <h2>{counted}</h2>
-        {apart.count > 0 && <p>{t('With the text for everyone else: {{have}}. With a variant: {{apart}}.', { have, apart: apart.count })}</p>}
+        {apart.count > 0 && <p>{t('Stable version: {{have}}. Gray version: {{apart}}.', { have, apart: apart.count })}</p>}
       </div>
       <SilentNodes ids={silent} />
       <Marks found={found} label={counted} />
       {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
       {late.length > 0 && upToDate.length > 0 && (
         <div className="section">
-          <h2>{t('Clients that are up to date')}</h2>
+          <h2>{t('Up-to-date listeners')}</h2>
         </div>
       )}
       {upToDate.length > 0 && (
         <table>
-          <caption className="hidden">{t('Clients that are up to date')}</caption>
-          <Columns names={[t('Client'), t('Has'), ['MD5', 'no-phone']]} />
+          <caption className="hidden">{t('Up-to-date listeners')}</caption>
+          <Columns names={[t('Client'), t('Version'), ['MD5', 'no-phone']]} />
           <tbody>
             {upToDate.map((one, at) => (
               <tr key={one.id || `${one.ip} ${at}`}>
@@ -86,7 +86,7 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
         </table>
       )}
       {clients.length < listening && (
-        <p className="pad second">{t('{{shown}} of {{all}} clients are listed, those with an older text first.', { shown: clients.length, all: listening })}</p>
+        <p className="pad second">{t('Showing {{shown}} of {{all}} listeners, outdated ones first.', { shown: clients.length, all: listening })}</p>
       )}
     </>
   );
@@ -116,7 +116,7 @@ function Marks({ found: { clients, listening, current }, label }: { found: Found
 function Who({ one }: { one: Reader }) {
   const { t } = useTranslation();
   // Several clients can have one address, and even one application. Their connections tell them apart.
-  const connection = one.id ? t('connected from port {{port}}', { port: portOf(one) }) : t('asks over HTTP');
+  const connection = one.id ? t('connected from port {{port}}', { port: portOf(one) }) : t('HTTP long polling');
   const facts = [applicationNamed(one.app), one.agent, connection].filter(Boolean).join(punct(', '));
   return (
     <th scope="row" className="mono">
@@ -130,8 +130,8 @@ function Has({ one, published }: { one: Reader; published: Published }) {
   const { t } = useTranslation();
   const who = useVariantName();
   const variant = published.variants.find(each => each.grayName === one.variant);
-  const newest = variant ? t('the text for {{who}}', { who: who(variant) }) : published.variants.length > 0 ? t('the text for everyone else') : t('the newest text');
-  return <td className={one.isCurrent ? 'second' : 'warn'}>{one.isCurrent ? newest : t('an older text')}</td>;
+  const newest = variant ? t('Gray version for {{who}}', { who: who(variant) }) : published.variants.length > 0 ? t('Stable version') : t('Latest');
+  return <td className={one.isCurrent ? 'second' : 'warn'}>{one.isCurrent ? newest : t('Outdated version')}</td>;
 }
 
 function Late({ name, published, late, count, atMs }: { name: ConfigName; published: Published; late: Reader[]; count: number; atMs: number }) {
@@ -141,24 +141,24 @@ function Late({ name, published, late, count, atMs }: { name: ConfigName; publis
   const tell = useTell();
   const notify = async (): Promise<void> => {
     const { count } = await put<{ count: number }>('v3/console/rnacos/configs/listeners', { ...name });
-    tell({ text: t('{{count}} clients were notified again.', { count }) });
+    tell({ text: t('Notified {{count}} clients again.', { count }) });
     await refresh();
   };
   return (
     <>
       <div className="section">
-        <h2>{t('{{count}} still have an older text', { count })}</h2>
+        <h2>{t('{{count}} outdated listeners', { count })}</h2>
         {published.canWrite && (
           <div className="row">
             <button type="button" className="button" onClick={() => void attempt(notify)}>
-              {t('Notify them again')}
+              {t('Notify again')}
             </button>
           </div>
         )}
       </div>
       <table>
-        <caption className="hidden">{t('Clients with an older text')}</caption>
-        <Columns names={[t('Client'), t('Has'), t('Reason')]} />
+        <caption className="hidden">{t('Outdated listeners')}</caption>
+        <Columns names={[t('Client'), t('Version'), t('Reason')]} />
         <tbody>
           {late.map((one, at) => (
             <tr key={one.id || `${one.ip} ${at}`}>
@@ -180,9 +180,9 @@ function Why({ one, atMs }: { one: Reader; atMs: number }) {
   if (one.heardMs && atMs - one.heardMs > SILENT_MS) {
     return (
       <>
-        {t('The client may be down. Its last message:')} <Time ms={one.heardMs} />
+        {t('The client may be down. Last message:')} <Time ms={one.heardMs} />
       </>
     );
   }
-  return one.id ? t('It was notified, and has not asked for the text yet.') : t('It asks every 30 seconds.');
+  return one.id ? t('Notified, but has not fetched the new version.') : t('Polls every 30 seconds.');
 }

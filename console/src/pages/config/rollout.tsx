@@ -34,45 +34,45 @@ export function Rollout({ name, published, variant, found }: { name: ConfigName;
   return (
     <section className="release" aria-label={t('Gray release')}>
       <div className="section">
-        <h2>{t('A new text is tried on {{who}}', { who: who(variant) })}</h2>
-        <p>{t('{{have}} of {{all}} clients have it.', { have: spreadOf(found, variant.grayName).have, all: found.listening })}</p>
+        <h2>{t('Gray release running on {{who}}', { who: who(variant) })}</h2>
+        <p>{t('{{current}} of {{all}} clients updated.', { current: spreadOf(found, variant.grayName).have, all: found.listening })}</p>
         {canWrite && (
           <div className="row">
             <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
-              {t('Stop')}
+              {t('Stop gray release')}
             </button>
             {next !== null && (
               <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: grown(reached, addresses, next) })}>
-                {t('Next step: {{count}} addresses', { count: next })}
+                {t('Expand to {{count}} addresses', { count: next })}
               </button>
             )}
             <button type="button" className="button main" onClick={() => setAsked(asked ?? { what: 'all' })}>
-              {t('Give it to everybody')}
+              {t('Release to all clients')}
             </button>
           </div>
         )}
       </div>
       {config && config.modifyTime > variant.modifyTime && (
         <div className="note warn" role="status">
-          <p>{t('{{user}} has published another text since this variant began.', { user: config.createUser ?? t('somebody') })}</p>
+          <p>{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</p>
         </div>
       )}
       {asked?.what === 'stop' && <End {...shared} />}
       {asked?.what === 'all' && <GiveToAll {...shared} />}
       {asked?.what === 'next' && (
         <Release
-          title={t('Next step: {{count}} addresses', { count: asked.addresses.length })}
-          action={t('Change addresses')}
+          title={t('Expand to {{count}} addresses', { count: asked.addresses.length })}
+          action={t('Edit addresses')}
           changes={[withAddresses(name, variant, asked.addresses)]}
           allowed={rights}
           atOnce
-          done={t('The variant has other addresses now.')}
+          done={t('Updated the addresses of the gray release.')}
           onClose={shared.onClose}
         />
       )}
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Everyone else'), who(variant)]} />
+          <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Stable version'), who(variant)]} />
         </Suspense>
       </div>
     </section>

@@ -25,14 +25,14 @@ function useRuleCheck(name: ConfigName, kind: string, expression: string) {
     const parts = partsOf(expression);
     if (kind === 'label') {
       const wrong = parts.find(part => !/^[^=]+=/.test(part));
-      return wrong ? t('“{{text}}” is no label. Write name=value, such as env=blue.', { text: wrong }) : '';
+      return wrong ? t('“{{text}}” is not a valid label. Use name=value, such as env=blue.', { text: wrong }) : '';
     }
     if (kind !== 'beta') return '';
     // Clients can be told to send the name of their host instead of an address.
     const names = parts.filter(part => !isAddress(part));
     const known = names.length > 0 ? (await reach(name, kind, names.join(','))).addresses : [];
     const wrong = parts.length === 0 ? expression : names.find(part => !known.includes(part));
-    return wrong ? t('“{{text}}” is not an IP address. Write addresses such as 10.0.0.7, separated by commas.', { text: wrong }) : '';
+    return wrong ? t('“{{text}}” is not an IP address. Enter addresses such as 10.0.0.7, separated by commas.', { text: wrong }) : '';
   };
   return {
     /** Of this text only: whoever goes on typing is left alone. */
@@ -59,7 +59,7 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
   const { listening, reached, addresses } = query.data;
   return (
     <p role="status" className={reached === 0 ? 'warn' : 'second'}>
-      {t('{{reached}} of {{listening}} clients that listen now would get it.', { reached, listening })} {inList(addresses.slice(0, 5))}
+      {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {inList(addresses.slice(0, 5))}
       {reached > 5 && ' …'}
     </p>
   );
@@ -72,9 +72,9 @@ export function AddVariant({ name, published, onClose, onDone }: { name: ConfigN
   const [expression, setExpression] = useState('');
   const rule = useRuleCheck(name, kind, expression);
   const help: Record<string, string> = {
-    beta: t('Addresses of clients, separated by commas.'),
+    beta: t('Client IP addresses, separated by commas.'),
     tag: t('Clients that send this tag (Vipserver-Tag).'),
-    label: t('Labels of clients over gRPC, such as env=blue. All must match.'),
+    label: t('Labels of gRPC clients, such as env=blue. All labels must match.'),
   };
   const given = expression.trim();
   const wanted = variantFor(kind, kind === 'beta' ? partsOf(given).join(',') : given);
@@ -83,11 +83,11 @@ export function AddVariant({ name, published, onClose, onDone }: { name: ConfigN
   const isTaken = known !== undefined && !ofAddresses;
   const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asVariant(changeOf(name, config, config.content), wanted);
   const changes = change && given !== '' && !isTaken ? [change] : [];
-  const error = isTaken ? t('These clients have a variant already.') : rule.error;
+  const error = isTaken ? t('A gray release for these clients already exists.') : rule.error;
   return (
     <Release
-      title={t('Add a variant (gray release)')}
-      action={ofAddresses ? t('Add addresses') : t('Add')}
+      title={t('New gray release')}
+      action={ofAddresses ? t('Add addresses') : t('Start gray release')}
       changes={changes}
       asked={given}
       allowed={rights}
@@ -96,21 +96,21 @@ export function AddVariant({ name, published, onClose, onDone }: { name: ConfigN
       onDone={({ isProposed }) => !isProposed && onDone(wanted.grayName)}
       onClose={onClose}
     >
-      <Field name={t('Who gets another text')}>
+      <Field name={t('Select clients by')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
-          <option value="beta">{t('Some addresses')}</option>
-          <option value="tag">{t('Clients with a tag')}</option>
-          <option value="label">{t('Clients with labels')}</option>
+          <option value="beta">{t('IP address (beta)')}</option>
+          <option value="tag">{t('Client tag')}</option>
+          <option value="label">{t('Client labels')}</option>
         </select>
       </Field>
-      <Field name={t('Which')} help={help[kind]} error={error}>
+      <Field name={t('Match')} help={help[kind]} error={error}>
         <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
       </Field>
       <Reach name={name} kind={kind} expression={expression.trim()} />
       <p className="second">
         {ofAddresses
-          ? t('{{addresses}} have a text of their own already. These addresses get the same one.', { addresses: inList(addressesOf(ofAddresses)) })
-          : t('They begin with the text that is published now.')}
+          ? t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: inList(addressesOf(ofAddresses)) })
+          : t('The gray version starts as a copy of the stable version.')}
       </p>
     </Release>
   );
@@ -134,16 +134,16 @@ export function VariantActions({ name, published, variant, isChanged }: ActionsP
   return (
     <>
       <button type="button" className="button wide" disabled={isChanged} onClick={() => setAsked('all')}>
-        {t('Give it to everybody…')}
+        {t('Release to all clients…')}
       </button>
       {isChanged && <p className="help">{t('Publish or discard your changes first.')}</p>}
       {isOfAddresses && (
         <button type="button" className="button wide" onClick={() => setAsked('who')}>
-          {t('Change addresses…')}
+          {t('Edit addresses…')}
         </button>
       )}
       <button type="button" className="button danger wide" onClick={() => setAsked('end')}>
-        {t('End this variant…')}
+        {t('Stop gray release…')}
       </button>
       {asked === 'who' && <ChangeAddresses {...shared} />}
       {asked === 'all' && <GiveToAll {...shared} />}
@@ -158,16 +158,16 @@ function ChangeAddresses({ name, published, variant, onClose }: Omit<ActionsProp
   const rule = useRuleCheck(name, 'beta', expression);
   return (
     <Release
-      title={t('Change addresses')}
+      title={t('Edit addresses')}
       action={t('Save')}
       changes={[withAddresses(name, variant, partsOf(expression))]}
       asked={expression}
       allowed={published.rights}
       isValid={rule.isFine}
-      done={t('The variant has other addresses now.')}
+      done={t('Updated the addresses of the gray release.')}
       onClose={onClose}
     >
-      <Field name={t('Addresses')} help={t('Addresses of clients, separated by commas.')} error={rule.error}>
+      <Field name={t('Addresses')} help={t('Client IP addresses, separated by commas.')} error={rule.error}>
         <textarea rows={3} className="mono" required autoFocus aria-invalid={rule.error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
       </Field>
       <Reach name={name} kind="beta" expression={expression.trim()} />

@@ -31,7 +31,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   const { t, i18n } = useTranslation();
   const who = useVariantName();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
-  const ofVariants: Record<string, string> = { I: t('started a variant'), U: t('changed a variant'), D: t('ended a variant') };
+  const ofVariants: Record<string, string> = { I: t('started a gray release'), U: t('updated a gray version'), D: t('stopped a gray release') };
   const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? ofVariants : operations)[opType.trim()] ?? opType;
   /** Whose text it is now: the row of a change has the clients from before it. */
   const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
@@ -40,9 +40,9 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   };
   const row = (id: string, canChoose: boolean, content: React.ReactNode) => (
     <tr key={id} className={older === newer ? undefined : id === older ? 'older' : id === newer ? 'newer' : undefined} onClick={canChoose ? () => onChoose(id) : undefined}>
-      <td style={{ width: 1 }}>{canChoose && <input type="radio" name="one" checked={chosen === id} onChange={() => onChoose(id)} aria-label={t('Compare this text')} />}</td>
+      <td style={{ width: 1 }}>{canChoose && <input type="radio" name="one" checked={chosen === id} onChange={() => onChoose(id)} aria-label={t('Compare from this version')} />}</td>
       <td style={{ width: 1 }} className="no-phone" onClick={event => event.stopPropagation()}>
-        <input type="radio" name="other" checked={compared === id} onChange={() => onCompare(id)} aria-label={t('Compare with this text')} title={t('Compare with this text')} />
+        <input type="radio" name="other" checked={compared === id} onChange={() => onCompare(id)} aria-label={t('Compare to this version')} title={t('Compare to this version')} />
       </td>
       {content}
     </tr>
@@ -50,7 +50,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   return (
     <div className="fill">
       <p className="pad help">
-        {t('Choose a version to compare it with the published text.')} <span className="no-phone">{t('The second column chooses another text to compare with.')}</span>
+        {t('Select a version to compare it with the current version.')} <span className="no-phone">{t('Use the “To” column to compare it with another version.')}</span>
       </p>
       <table className="versions">
         <caption className="hidden">{t('Versions, newest first')}</caption>
@@ -77,9 +77,9 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
               <>
                 <th scope="row" style={{ fontWeight: 400 }}>
                   {one.srcUser ?? one.srcIp ?? '–'} {operationOf(one)}
-                  {one === now && <span className="tag">{t('published now')}</span>}
-                  {one === now && same && <span className="tag gray">{t('same text as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
-                  {one.publishType === 'gray' && <span className="under">{t('Only for {{who}}', { who: clientsOf(one) })}</span>}
+                  {one === now && <span className="tag">{t('current')}</span>}
+                  {one === now && same && <span className="tag gray">{t('same content as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
+                  {one.publishType === 'gray' && <span className="under">{t('Gray version for {{who}}', { who: clientsOf(one) })}</span>}
                   <span className="under">{reasonInWords(one.changeMessage)}</span>
                 </th>
                 <td className="n">

@@ -82,11 +82,11 @@ function GoalFields({ label, among, goal, canStop = true, onChange }: { label: s
           <NamespaceOptions of={among} />
         </select>
       </Field>
-      <Field name={t('What exists already')}>
+      <Field name={t('If a config exists')}>
         <select value={goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
-          <option value="SKIP">{t('stays as it is')}</option>
-          <option value="OVERWRITE">{t('is overwritten')}</option>
-          {canStop && <option value="ABORT">{t('stop at the first one')}</option>}
+          <option value="SKIP">{t('Skip')}</option>
+          <option value="OVERWRITE">{t('Overwrite')}</option>
+          {canStop && <option value="ABORT">{t('Abort')}</option>}
         </select>
       </Field>
     </>
@@ -117,7 +117,7 @@ function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; in
     <>
       {' '}
       <button type="button" className="button plain" aria-expanded={shows} onClick={() => setShows(!shows)}>
-        {shows ? t('Hide the difference') : t('Show the difference')}
+        {shows ? t('Hide diff') : t('Show diff')}
       </button>
       {shows && <Loaded query={query}>{changes => <Preview changes={changes} />}</Loaded>}
     </>
@@ -127,7 +127,7 @@ function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; in
 function Outcome({ done, planned, incoming }: { done: Transferred; planned: boolean; incoming?: Incoming }) {
   const { t } = useTranslation();
   const [most, setMost] = useState(LISTED_MAX);
-  const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('is overwritten'), 'same content': t('same text') };
+  const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('Overwrite'), 'same content': t('unchanged') };
   const named = (all: Item[] = [], more: (message: string) => string | undefined = inOwnWords): string[] =>
     all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')));
   const differenceAt = (at: number): ReactNode => {
@@ -136,15 +136,15 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
     return incoming && (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />;
   };
   const lists = [
-    { title: t('Would be written'), items: named(done.plannedData, action => actions[action]), after: differenceAt },
-    { title: t('With a syntax error'), items: named(done.warnData) },
-    { title: t('Left as they are'), items: named(done.skipData) },
-    { title: planned ? t('Would be refused') : t('Could not be written'), items: named(done.failData) },
-    { title: t('Not understood in the file'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
+    { title: t('To be written'), items: named(done.plannedData, action => actions[action]), after: differenceAt },
+    { title: t('With syntax errors'), items: named(done.warnData) },
+    { title: t('Skipped'), items: named(done.skipData) },
+    { title: planned ? t('Will be rejected') : t('Failed'), items: named(done.failData) },
+    { title: t('Unrecognized entries'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
   ];
   return (
     <div role="status" className="stack">
-      {!planned && <p>{t('{{count}} configs were written.', { count: done.succCount })}</p>}
+      {!planned && <p>{t('Wrote {{count}} configs.', { count: done.succCount })}</p>}
       {lists
         .filter(list => list.items.length > 0)
         .map(list => (
@@ -162,7 +162,7 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
               {list.items.length > most && (
                 <li>
                   <button type="button" className="button" onClick={() => setMost(most + LISTED_MAX)}>
-                    {t('List {{count}} more', { count: Math.min(LISTED_MAX, list.items.length - most) })}
+                    {t('Show {{count}} more', { count: Math.min(LISTED_MAX, list.items.length - most) })}
                   </button>
                 </li>
               )}
@@ -213,14 +213,14 @@ export function Import({ onClose }: { onClose: () => void }) {
       asked={[turn, goal]}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) } : undefined}
       isReady={file !== undefined && goal.namespaceId !== ''}
-      done={({ succCount: count }) => t('{{count}} configs were written to {{place}}.', { count, place: place(goal.namespaceId) })}
+      done={({ succCount: count }) => t('Imported {{count}} configs into {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
     >
-      <Field name={t('Zip file')} help={t('An export of Nacos, r-nacos or rnacos.')}>
+      <Field name={t('Zip file')} help={t('An export from Nacos, r-nacos or rnacos.')}>
         <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
       </Field>
-      <GoalFields label={t('Into namespace')} among={own} goal={goal} onChange={setGoal} />
-      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import overwrites the keys that may differ, too: {{keys}}', { keys: inList(mayDiffer) })}</p>}
+      <GoalFields label={t('Target namespace')} among={own} goal={goal} onChange={setGoal} />
+      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import also overwrites environment-specific keys: {{keys}}', { keys: inList(mayDiffer) })}</p>}
       <FromNacos isLine />
     </Transfer>
   );
@@ -255,17 +255,17 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   }
   return (
     <Transfer
-      title={t('Copy {{count}} configs', { count: chosen.length })}
-      action={goesOn ? t('Continue') : t('Copy')}
+      title={t('Clone {{count}} configs', { count: chosen.length })}
+      action={goesOn ? t('Continue') : t('Clone')}
       onNext={goesOn ? () => setBrings(true) : undefined}
       send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true }, ids)}
       asked={goal}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read } : undefined}
       isReady={goal.namespaceId !== ''}
-      done={({ succCount: count }) => t('{{count}} configs were copied to {{place}}.', { count, place: place(goal.namespaceId) })}
+      done={({ succCount: count }) => t('Cloned {{count}} configs to {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
     >
-      <GoalFields label={t('To namespace')} among={among} canStop={isOwn} goal={goal} onChange={setGoal} />
+      <GoalFields label={t('Target namespace')} among={among} canStop={isOwn} goal={goal} onChange={setGoal} />
     </Transfer>
   );
 }

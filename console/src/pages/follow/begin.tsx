@@ -49,15 +49,15 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   };
   const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));
   return (
-    <form className="stack" ref={form} onSubmit={submit} aria-label={t('Follow another registry')}>
-      <Field name={t('Address')} help={t('Such as http://10.0.0.1:8848; several nodes with commas between them. The nodes of this cluster must reach them.')} error={about === 'address' ? words : ''}>
+    <form className="stack" ref={form} onSubmit={submit} aria-label={t('Sync with another registry')}>
+      <Field name={t('Address')} help={t('For example, http://10.0.0.1:8848. Separate multiple nodes with commas. They must be reachable from this cluster.')} error={about === 'address' ? words : ''}>
         <input className="mono" required inputMode="url" value={typed.url} aria-invalid={about === 'address'} onChange={event => change({ url: event.target.value })} />
       </Field>
       <Login {...typed} isAgain={!!now?.user && typed.user !== ''} choose={change} error={about === 'login' ? words : ''} />
       {!now?.isReadOnly && (
-        <Field name={t('If a config was changed on both sides')}>
+        <Field name={t('Conflict resolution')}>
           <select value={typed.configs} onChange={event => change({ configs: event.target.value as Status['decides'] })}>
-            <option value="theirs">{t('the other registry wins')}</option>
+            <option value="theirs">{t('the remote registry wins')}</option>
             <option value="ours">{t('this cluster wins')}</option>
           </select>
         </Field>
@@ -73,10 +73,10 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
       )}
       {(isTaken || typed.takeOver) && (
         <div className="stack" role="alert">
-          <p>{t('Another rnacos cluster follows that registry. Only one can.')}</p>
+          <p>{t('Another rnacos cluster already syncs with that registry. Only one cluster can do so at a time.')}</p>
           <label className="pick">
             <input type="checkbox" checked={typed.takeOver} onChange={event => change({ takeOver: event.target.checked })} />
-            {t('Let this cluster follow instead. The other one pauses.')}
+            {t('Sync from this cluster instead, and pause the other one')}
           </label>
         </div>
       )}
@@ -87,7 +87,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
       )}
       <div className="row">
         <button type="submit" className="button main" disabled={busy || (isTaken && !typed.takeOver)}>
-          {busy ? t('Connecting…') : now ? t('Save') : t('Begin…')}
+          {busy ? t('Connecting…') : now ? t('Save') : t('Start sync…')}
         </button>
         {onDone && (
           <button type="button" className="button" onClick={onDone}>
@@ -96,11 +96,11 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
         )}
       </div>
       {plan && (
-        <FormDialog title={t('Follow {{url}}?', { url: typed.url.trim() })} action={t('Begin')} onClose={() => setPlan(null)} onDo={begin}>
+        <FormDialog title={t('Sync with {{url}}?', { url: typed.url.trim() })} action={t('Start sync')} onClose={() => setPlan(null)} onDo={begin}>
           <PlannedWrites plan={plan} />
           <p>
-            {t('In a conflict:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the other registry wins')}{punct('.')}{' '}
-            <span className="second">{t('The text that has lost is in the history of the config.')}</span>
+            {t('On conflict:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the remote registry wins')}{punct('.')}{' '}
+            <span className="second">{t('The overwritten version is in the history of the config.')}</span>
           </p>
         </FormDialog>
       )}

@@ -18,7 +18,7 @@ export function Finish({ onClose }: { onClose: () => void }) {
   const differences = remaining.filter(one => one.kind === 'difference').map(one => `${one.service}: ${one.who}`);
   return (
     <FormDialog
-      title={t('Finish?')}
+      title={t('Finish sync?')}
       action={remaining.length > 0 ? t('Finish anyway') : t('Finish')}
       danger={remaining.length > 0 || force}
       wide={remaining.length > 0}
@@ -32,17 +32,17 @@ export function Finish({ onClose }: { onClose: () => void }) {
     >
       {remaining.length > 0 ? (
         <>
-          {users.length > 0 && <p role="alert">{t('These still use the other registry. If you finish now, they no longer find the applications here, and are not found by them.')}</p>}
+          {users.length > 0 && <p role="alert">{t('These applications still use the remote registry. If you finish now, they and the applications in this cluster can no longer discover each other.')}</p>}
           {users.length > 0 && <Users users={users} />}
-          {differences.length > 0 && <p role="alert">{t('The sides are not equal. If you finish now, they stay so.')}</p>}
+          {differences.length > 0 && <p role="alert">{t('The registries are out of sync. If you finish now, the differences remain.')}</p>}
           {differences.length > 0 && <Reasons lines={differences} />}
         </>
       ) : (
         <>
-          <p>{t('The copies on both sides are withdrawn. Configs stay as they are.')}</p>
+          <p>{t('Synced instances are removed on both sides. Configs are kept.')}</p>
           <label className="pick">
             <input type="checkbox" checked={force} onChange={event => setForce(event.target.checked)} />
-            {t('The other registry is gone: do not ask it')}
+            {t('The remote registry is shut down; do not contact it')}
           </label>
         </>
       )}

@@ -24,14 +24,14 @@ export function Remaining({ status }: { status: Status }) {
   return (
     <>
       <div className="section">
-        <h2>{moved ? t('{{moved}} of {{all}} instances have moved', moved) : t('Applications')}</h2>
+        <h2>{moved ? t('{{moved}} of {{all}} instances migrated', moved) : t('Applications')}</h2>
       </div>
       {isKnown ? (
-        <Loaded query={query} empty={users => users.length === 0 && <Empty title={t('Nobody uses the other registry any more')} about={t('Applications that only read configs there are not known. Check these yourself, then finish.')} />}>
+        <Loaded query={query} empty={users => users.length === 0 && <Empty title={t('No application uses the remote registry')} about={t('Applications that only read configs from it cannot be detected. Check for those before you finish.')} />}>
           {users => <Users users={users} />}
         </Loaded>
       ) : (
-        <p className="pad second">{t('Not known before both sides were compared for the first time.')}</p>
+        <p className="pad second">{t('Available after the first comparison.')}</p>
       )}
     </>
   );
@@ -49,7 +49,7 @@ function ServiceName({ text }: { text: string }) {
             <NamespaceName id={namespaceId || 'public'} />{punct(', ')}{groupName}
           </>
         ) : (
-          t('Only connected, for example to read configs')
+          t('Connected only, for example to read configs')
         )}
       </span>
     </>
@@ -60,7 +60,7 @@ export function Users({ users }: { users: User[] }) {
   const { t } = useTranslation();
   return (
     <table>
-      <Columns names={[t('Service that is still used there'), t('By')]} />
+      <Columns names={[t('Service still in use'), t('Used by')]} />
       <tbody>
         {byService(users).map(({ service, users }) => (
           <tr key={service}>
@@ -70,7 +70,7 @@ export function Users({ users }: { users: User[] }) {
             <td>
               {users.slice(0, NAMES_MAX).map(({ kind, who }) => (
                 <div key={kind + who}>
-                  <span className="mono">{who}</span> <span className="second">{kind === 'instance' ? t('is registered') : kind === 'connection' ? t('is connected') : t('subscribes')}</span>
+                  <span className="mono">{who}</span> <span className="second">{kind === 'instance' ? t('registered') : kind === 'connection' ? t('connected') : t('subscribed')}</span>
                 </div>
               ))}
               {users.length > NAMES_MAX && <div className="second">{t('{{count}} more', { count: users.length - NAMES_MAX })}</div>}

@@ -34,7 +34,7 @@ export function Progress({ job }: { job: Job }) {
       </p>
       <div className="row">
         <button type="button" className="button" onClick={() => void attempt(() => remove(JOB).then(refresh))}>
-          {t('Stop')}
+          {t('Stop gray release')}
         </button>
       </div>
     </section>
@@ -46,15 +46,15 @@ export function Report({ job }: { job: Job }) {
   const { dryRun, counts, items = [], leftOut = [], onlyInTarget = [], notices = [], brokenOff, differing } = job.report;
   const rows = (outcome: Outcome): Row[] => items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
   const done = [
-    { title: dryRun ? t('Would be created') : t('Created'), count: counts.created, rows: rows('created') },
-    { title: dryRun ? t('Would be replaced') : t('Replaced'), count: counts.changed, rows: rows('changed') },
-    { title: t('Equal already'), count: counts.equal, rows: rows('equal') },
+    { title: dryRun ? t('To be created') : t('Created'), count: counts.created, rows: rows('created') },
+    { title: dryRun ? t('To be overwritten') : t('Overwritten'), count: counts.changed, rows: rows('changed') },
+    { title: t('Unchanged'), count: counts.equal, rows: rows('equal') },
   ].filter(list => list.count > 0);
   const complaints = [
-    { title: dryRun ? t('Cannot be stored') : t('Could not be stored'), count: counts.refused, rows: rows('refused') },
-    { title: t('Different here and left as they are'), count: counts.kept, rows: rows('kept') },
-    { title: t('Not taken over'), count: job.leftOut, rows: leftOut },
-    { title: t('Only here'), count: onlyInTarget.length, rows: onlyInTarget },
+    { title: dryRun ? t('Cannot be imported') : t('Failed to import'), count: counts.refused, rows: rows('refused') },
+    { title: t('Skipped (different content)'), count: counts.kept, rows: rows('kept') },
+    { title: t('Not imported'), count: job.leftOut, rows: leftOut },
+    { title: t('Only in this cluster'), count: onlyInTarget.length, rows: onlyInTarget },
   ].filter(list => list.count > 0);
   const isEmpty = done.length + complaints.length === 0;
   return (
@@ -64,9 +64,9 @@ export function Report({ job }: { job: Job }) {
         <Time ms={job.endedMs} />
         {dryRun && <> · {t('Nothing was written.')}</>}
       </p>
-      {job.state === 'cancelled' && <Warning text={t('It was stopped. What was written stays; another import continues from there.')} />}
-      {brokenOff && <Warning text={`${t('It ended too early. Another import continues from there.')} ${inOwnWords(brokenOff)}`} />}
-      {isEmpty && !brokenOff && <p>{t('Nothing was found there.')}</p>}
+      {job.state === 'cancelled' && <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />}
+      {brokenOff && <Warning text={`${t('The import was interrupted. A new import continues from there.')} ${inOwnWords(brokenOff)}`} />}
+      {isEmpty && !brokenOff && <p>{t('The source contains no data.')}</p>}
       {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
       {notices.length > 0 && <Notices notices={notices} />}
       {done.map(list => (
@@ -77,9 +77,9 @@ export function Report({ job }: { job: Job }) {
       ))}
       {[...items.filter(one => one.outcome === 'refused').map(one => one.item), ...leftOut.map(one => one.what)].some(isOfUser) && (
         <div className="note" role="status">
-          <p>{t('Create the users that are not taken over here, with a new password. Import again afterwards: they then get their roles.')}</p>
+          <p>{t('Create the users that were not imported, with new passwords. Then import again to assign their roles.')}</p>
           <Link className="button" to="/access">
-            {t('Open the users')}
+            {t('Open users')}
           </Link>
         </div>
       )}
@@ -90,8 +90,8 @@ export function Report({ job }: { job: Job }) {
 function Notices({ notices }: { notices: NonNullable<Job['report']['notices']> }) {
   const { t } = useTranslation();
   return (
-    <section className="stack" aria-label={t('Before you move')}>
-      <h3>{t('Before you move')}</h3>
+    <section className="stack" aria-label={t('Before you migrate')}>
+      <h3>{t('Before you migrate')}</h3>
       <ul className="bullets">
         {notices.map(({ topic, text, count, names }) => (
           <li key={topic}>
@@ -122,7 +122,7 @@ function List({ title, count, rows, isOpen = false }: { title: string; count: nu
   const { t } = useTranslation();
   const names: Record<ItemKind, string> = {
     config: t('Configs'),
-    variant: t('Variants'),
+    variant: t('Gray versions'),
     namespace: t('Namespaces'),
     service: t('Services'),
     instance: t('Instances'),
@@ -131,7 +131,7 @@ function List({ title, count, rows, isOpen = false }: { title: string; count: nu
     user: t('Users'),
     role: t('Roles'),
     permission: t('Permissions'),
-    other: t('Everything else'),
+    other: t('Other'),
   };
   if (rows.length === 0) {
     return (
@@ -180,9 +180,9 @@ function Comparison({ job, differing }: { job: Job; differing: string[] }) {
   if (job.differing === 0) {
     return (
       <div className="note good" role="status">
-        <p>{t('All {{count}} configs have the same text on both sides.', { count: job.configs })}</p>
+        <p>{t('All {{count}} configs have the same content on both sides.', { count: job.configs })}</p>
       </div>
     );
   }
-  return <List title={t('Configs with another text here than there')} isOpen count={job.differing} rows={differing.map(name => ({ what: `config ${name}`, why: '' }))} />;
+  return <List title={t('Configs that differ from the source')} isOpen count={job.differing} rows={differing.map(name => ({ what: `config ${name}`, why: '' }))} />;
 }

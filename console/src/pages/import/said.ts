@@ -6,5 +6,5 @@ import { type About, aboutOf, plainOf } from '../../lib/registry';
 export function understood(said: string): { about: About | ''; words: string } {
   if (!said) return { about: '', words: '' };
   const [about, why] = [aboutOf(said), inOwnWords(plainOf(said))];
-  return { about, words: about === 'login' ? i18next.t('The other registry rejects this login: {{why}}', { why }) : why };
+  return { about, words: about === 'login' ? i18next.t('The remote registry rejected the login: {{why}}', { why }) : why };
 }

@@ -32,7 +32,7 @@ const withAi = (lines: Line[]): Line[] => [...lines, { groupName: '', dataId: ''
 export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
   const { t } = useTranslation();
   const namespaceId = namespace.namespace;
-  const title = t('Approvals in {{name}}', { name: namespace.namespaceShowName });
+  const title = t('Approval rules for {{name}}', { name: namespace.namespaceShowName });
   const query = useQuery({ queryKey: ['present rules', namespaceId], queryFn: () => presentOf(namespaceId), staleTime: 'static', gcTime: 0 });
   const [lowered, setLowered] = useState<{ present: Present; wanted: Rule[] } | null>(null);
   if (!query.data) {
@@ -72,7 +72,7 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
   return (
     <FormDialog
       title={title}
-      action={lowers(present, wanted) ? t('Lower the rule…') : t('Save')}
+      action={lowers(present, wanted) ? t('Relax rule…') : t('Save')}
       wide
       onClose={onClose}
       onDo={async () => {
@@ -86,12 +86,12 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         return refresh();
       }}
     >
-      <p className="second">{t('A rule holds for everybody, also for administrators and programs. To lower it later, other administrators must approve.')}</p>
+      <p className="second">{t('The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.')}</p>
       {lines.length === 0 && <RuleList rules={[]} />}
       {lines.map((line, at) => (
         <fieldset key={at} className="rule">
           <legend className="hidden">{covered(line)}</legend>
-          <Field name={t('Others who must approve')}>
+          <Field name={t('Required approvals')}>
             <select value={line.approvals} onChange={event => change(at, { approvals: Number(event.target.value) })}>
               {Array.from({ length: APPROVALS_MAX }, (_, count) => (
                 <option key={count}>{count + 1}</option>
@@ -123,7 +123,7 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
           {t('Add a rule')}
         </button>
       </p>
-      <Missing query={outlook}>{t('It is not known who could approve.')}</Missing>
+      <Missing query={outlook}>{t('Could not determine the eligible approvers.')}</Missing>
       {outlook.data && <Consequences outlook={outlook.data} saysLocked={!lowers(present, wanted)} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
     </FormDialog>
   );
@@ -146,22 +146,22 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
   };
   return (
     <Release
-      title={t('Lower the rule of {{name}}?', { name })}
+      title={t('Relax the rule for {{name}}?', { name })}
       action={t('Save')}
       send={send}
       allowed={{ write: true, approvals: needed, emergency: present.mayHurry }}
       begin={isStuck && present.mayHurry ? { choice: 'emergency' } : undefined}
-      done={t('The rule of {{name}} was lowered.', { name })}
+      done={t('Relaxed the rule for {{name}}.', { name })}
       back={false}
       onClose={onClose}
     >
       <div className="beside lowered">
         <div>
-          <h3>{t('Rules now')}</h3>
+          <h3>{t('Current rules')}</h3>
           <RuleList rules={present.rules} />
         </div>
         <div>
-          <h3>{t('Rules afterwards')}</h3>
+          <h3>{t('New rules')}</h3>
           <RuleList rules={wanted} />
         </div>
       </div>
@@ -177,8 +177,8 @@ export function WayOut({ needed, mayHurry }: { needed: number; mayHurry: boolean
   return (
     <div className="note warn" role="status">
       <p>
-        <strong>{t('A proposal cannot get its approvals: it takes {{count}} other administrators.', { count: needed, defaultValue_one: 'Nobody can approve a proposal: it takes another administrator.' })}</strong>{' '}
-        {mayHurry ? t('Lower the rule in an emergency, or add an administrator and propose it after that.') : t('Add an administrator and propose it after that, or give yourself the role ROLE_EMERGENCY.')}
+        <strong>{t('There are not enough approvers. Other administrators required: {{count}}.', { count: needed })}</strong>{' '}
+        {mayHurry ? t('Use an emergency publish, or add an administrator and then propose the change.') : t('Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.')}
       </p>
       <Link to="/access" className="button">
         {t('Open users and roles')}

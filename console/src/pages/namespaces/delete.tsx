@@ -43,18 +43,18 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
   if (query.data?.isGuarded && !isEmergency) {
     return (
       <Dialog title={title} open onClose={onClose}>
-        <p>{t('It has a rule for approvals. Remove the rule first, which others must approve.')}</p>
+        <p>{t('This namespace has an approval rule. Remove the rule first; that requires approval.')}</p>
         <div className="row end">
           <button type="button" className="button" onClick={onClose}>
             {t('Cancel')}
           </button>
           {query.data.mayHurry && (
             <button type="button" className="button danger" onClick={() => setIsEmergency(true)}>
-              {t('Delete in an emergency…')}
+              {t('Emergency delete…')}
             </button>
           )}
           <button type="button" className="button main" onClick={onRemoveRules}>
-            {t('Remove the rule…')}
+            {t('Remove rule…')}
           </button>
         </div>
       </Dialog>
@@ -75,41 +75,41 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
         });
         await go('/namespaces');
         await refresh();
-        return tell({ text: t('{{name}} was deleted.', { name }) });
+        return tell({ text: t('Deleted {{name}}.', { name }) });
       }}
     >
-      <Loaded query={query} empty={({ services, configs, entries }) => services.totalCount + configs.totalCount + entries === 0 && <p className="second">{t('It is empty.')}</p>}>
+      <Loaded query={query} empty={({ services, configs, entries }) => services.totalCount + configs.totalCount + entries === 0 && <p className="second">{t('The namespace is empty.')}</p>}>
         {({ services, configs, entries }) => (
           <>
             {services.totalCount > 0 && (
               <div>
                 <p className="bad">
-                  {t('It is in use: {{services}} with {{instances}} are registered in it.', {
+                  {t('The namespace is in use by {{services}} with {{instances}}.', {
                     services: t('{{count}} services', { count: services.totalCount }),
                     instances: t('{{count}} instances', { count: services.instances }),
                   })}
                 </p>
                 <Names total={services.totalCount} names={services.pageItems.map(one => `${one.groupName} / ${one.name}`)} />
-                <p className="second">{t('Applications go on using them, but the console hides them until there is a namespace with the ID {{id}} again.', { id: namespaceId })}</p>
+                <p className="second">{t('Applications can still use them, but the console marks them as unknown until a namespace with the ID {{id}} exists again.', { id: namespaceId })}</p>
               </div>
             )}
             {configs.totalCount + entries > 0 && (
               <div>
-                {configs.totalCount > 0 && <p>{t('It holds {{configs}}:', { configs: t('{{count}} configs', { count: configs.totalCount }) })}</p>}
+                {configs.totalCount > 0 && <p>{t('The namespace contains {{configs}}:', { configs: t('{{count}} configs', { count: configs.totalCount }) })}</p>}
                 <Names total={configs.totalCount} names={configs.pageItems.map(one => `${one.groupName} / ${one.dataId}`)} />
-                {entries > 0 && <p>{t('MCP servers, agents, prompts and skills in it: {{count}}', { count: entries })}</p>}
-                <p className="second">{t('They are kept, and appear again when you create a namespace with the same ID.')}</p>
+                {entries > 0 && <p>{t('MCP servers, agents, prompts and skills: {{count}}', { count: entries })}</p>}
+                <p className="second">{t('They are kept, and reappear if you create a namespace with the same ID.')}</p>
               </div>
             )}
             <label className="pick">
               <input type="checkbox" name="sure" required />
-              {services.totalCount > 0 ? t('Delete it although it is in use') : t('Delete it although it is not empty')}
+              {services.totalCount > 0 ? t('Delete even though it is in use') : t('Delete even though it is not empty')}
             </label>
           </>
         )}
       </Loaded>
       {isEmergency && (
-        <Field name={t('Why nobody else can approve it')}>
+        <Field name={t('Reason for skipping approval')}>
           <input name="emergency" maxLength={300} required pattern=".*\S.*" autoFocus />
         </Field>
       )}

@@ -30,7 +30,7 @@ export function Holdings({ namespaceId }: { namespaceId: string }) {
         <ul className="holdings">
           {[
             { isShown: seesConfigs, count: held.config, name: t('Configs'), to: `/configs?${search}` },
-            { isShown: seesConfigs && held.variant > 0, count: held.variant, name: t('Variants of configs'), to: `/configs?${search}` },
+            { isShown: seesConfigs && held.variant > 0, count: held.variant, name: t('Gray versions'), to: `/configs?${search}` },
             { isShown: seesServices, count: held.service, name: t('Services'), to: `/services?${search}` },
             ...AI_KINDS.map(kind => ({ isShown: seesAi && held[kind] > 0, count: held[kind], name: names[kind], to: aiListPath(kind, namespaceId) })),
             { isShown: (seesConfigs || seesAi) && held.proposal > 0, count: held.proposal, name: t('Open proposals'), to: '/proposals' },

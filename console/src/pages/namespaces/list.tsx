@@ -54,8 +54,8 @@ export function List() {
           )}
         </th>
         <td className="wide-only second clip">{namespace.namespaceDesc}</td>
-        <td className={rules.length > 0 ? undefined : 'quiet'}>{setting('approvals', ruled, t('Approvals in {{name}}', { name }))}</td>
-        <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>{setting('syntax', checked, t('Syntax check of {{name}}', { name }))}</td>
+        <td className={rules.length > 0 ? undefined : 'quiet'}>{setting('approvals', ruled, t('Approval rules for {{name}}', { name }))}</td>
+        <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>{setting('syntax', checked, t('Syntax check for {{name}}', { name }))}</td>
         <td className="n">
           {rights.any('r', 'config', id) && (
             <Link to={`/configs?namespaceId=${encodeURIComponent(id)}`} aria-label={t('{{count}} configs', { count: namespace.configCount })}>
@@ -80,7 +80,7 @@ export function List() {
   };
   return (
     <>
-      <Head title={t('Namespaces')} about={t('Separate configs and services by stage or team.')}>
+      <Head title={t('Namespaces')} about={t('Isolate configs and services by environment or team.')}>
         {readable.filter(one => rights.any('r', 'config', one.namespace)).length > 1 && (
           <Link to="/configs/stages" className="button">
             {t('Compare')}
@@ -97,8 +97,8 @@ export function List() {
           <input type="search" value={typed} aria-label={t('Filter namespaces')} placeholder={t('Name or ID')} onChange={event => setTyped(event.target.value)} />
         </div>
       </div>
-      {!query.error && <Missing query={settings}>{t('Rules and syntax checks could not be loaded.')}</Missing>}
-      <Loaded query={query} empty={() => found.length === 0 && <Empty title={t('No such namespace')} />}>
+      {!query.error && <Missing query={settings}>{t('Could not load the approval rules and syntax checks.')}</Missing>}
+      <Loaded query={query} empty={() => found.length === 0 && <Empty title={t('Namespace not found')} />}>
         {() => (
           <table>
             <Columns names={[t('Name'), [t('Description'), 'wide-only'], t('Approval rule'), [t('Syntax check'), 'no-phone'], [t('Configs'), 'n'], [isAdministrator ? t('Action') : '', 'n no-phone']]} />

@@ -69,7 +69,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
   return (
     <FormDialog
       title={t('New namespace')}
-      action={made ? t('Copy again') : t('Create')}
+      action={made ? t('Retry cloning') : t('Create')}
       onClose={onClose}
       onDo={async form => {
         const id = made ?? (await create(form));
@@ -84,7 +84,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
       }}
     >
       {made ? (
-        <p>{t('The namespace was created, but not all configs were copied.')}</p>
+        <p>{t('The namespace was created, but some configs were not cloned.')}</p>
       ) : (
         <>
           <Field name="ID" help={t('The ID that applications use, such as prod. Letters, digits, _ and -. Leave empty to generate one.')}>
@@ -93,7 +93,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
           <Names />
         </>
       )}
-      <Field name={t('Copy configs from')} help={t('Services are not copied: applications register them.')}>
+      <Field name={t('Clone configs from')} help={t('Services are not cloned, because applications register them.')}>
         <select name="from" defaultValue="">
           <option value="">{t('none')}</option>
           <NamespaceOptions of={namespaces} />
@@ -115,5 +115,5 @@ async function copy(from: string, to: string): Promise<void> {
     const { failData } = await postJson<{ failData?: typeof failed }>('v3/console/cs/config/clone', { targetNamespaceId: to, policy: 'SKIP' }, ids.slice(at, at + AT_ONCE));
     failed.push(...(failData ?? []));
   }
-  if (failed[0]) throw new Error(i18next.t('Not copied: {{count}}. {{name}}: {{reason}}', { count: failed.length, name: failed[0].dataId, reason: inOwnWords(failed[0].message ?? '') }));
+  if (failed[0]) throw new Error(i18next.t('Not cloned: {{count}}. {{name}}: {{reason}}', { count: failed.length, name: failed[0].dataId, reason: inOwnWords(failed[0].message ?? '') }));
 }

@@ -34,7 +34,7 @@ export function NamespacePage() {
       <Head title={id} path={<Link to="/namespaces">{t('Namespaces')}</Link>} />
       <Loaded query={query}>
         {() => (
-          <Empty title={t('No such namespace')} about={t('It was deleted, or you may read nothing in it.')}>
+          <Empty title={t('Namespace not found')} about={t('It does not exist, or you do not have access to it.')}>
             <Link to="/namespaces" className="button">
               {t('All namespaces')}
             </Link>
@@ -73,19 +73,19 @@ function One({ namespace }: { namespace: Namespace }) {
           <p>{sentence(inOwnWords(error))}</p>
         </div>
       ))}
-      <Part title={t('What it holds')}>
+      <Part title={t('Contents')}>
         <Holdings namespaceId={id} />
         <p className="second">
-          {t('Applications use the ID')} <code>{id}</code>
+          {t('Namespace ID')} <code>{id}</code>
         </p>
       </Part>
       <Loaded query={query}>
         {() => (
           <>
-            <Part title={t('Approval rule')} action={button('approvals', strictest(settings.rules) > 0 ? t('Change the rule…') : t('Set a rule…'))}>
+            <Part title={t('Approval rule')} action={button('approvals', strictest(settings.rules) > 0 ? t('Edit rule…') : t('Add rule…'))}>
               <Approvals settings={settings} onAsk={ask} />
             </Part>
-            <Part title={t('Syntax check')} action={button('syntax', t('Change the check…'))}>
+            <Part title={t('Syntax check')} action={button('syntax', t('Edit syntax check…'))}>
               <ul className="rules">
                 {settings.syntax.patterns.map(({ dataId, mode }, at) => (
                   <li key={at}>
@@ -93,14 +93,14 @@ function One({ namespace }: { namespace: Namespace }) {
                   </li>
                 ))}
                 <li>
-                  {settings.syntax.patterns.length > 0 ? t('Any other config with a syntax error') : t('A config with a syntax error')}{punct(': ')}<b>{modes[settings.syntax.mode]}</b>
+                  {settings.syntax.patterns.length > 0 ? t('Other configs with syntax errors') : t('Configs with syntax errors')}{punct(': ')}<b>{modes[settings.syntax.mode]}</b>
                 </li>
               </ul>
             </Part>
-            <Part title={t('Keys that may differ')}>
+            <Part title={t('Environment-specific keys')}>
               <Keys settings={settings} />
             </Part>
-            {(isAdministrator || settings.colour) && <Part title={t('Colour')}>{isAdministrator ? <Colours settings={settings} /> : <NamespaceName id={id} />}</Part>}
+            {(isAdministrator || settings.colour) && <Part title={t('Color')}>{isAdministrator ? <Colours settings={settings} /> : <NamespaceName id={id} />}</Part>}
           </>
         )}
       </Loaded>
@@ -135,11 +135,11 @@ function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: Name
       <RuleList rules={rules} below={line => outlook && <Approvers line={line} outlook={outlook} />} />
       {proposed.map(one => (
         <p key={one.id}>
-          {t('A proposal would change this:')} <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
+          {t('Pending proposal:')} <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
         </p>
       ))}
       {isStuck && <WayOut needed={strictest(rules)} mayHurry={mayHurry} />}
-      <Missing query={query}>{t('It is not known who could approve.')}</Missing>
+      <Missing query={query}>{t('Could not determine the eligible approvers.')}</Missing>
       {outlook && <Consequences outlook={outlook} saysLocked={!isStuck} onCoverAi={() => onAsk('with AI')} />}
     </>
   );
@@ -161,16 +161,16 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
   };
   return (
     <>
-      <p className="second">{t('They keep their values when a text comes from another stage, as the address of a database should.')}</p>
+      <p className="second">{t('Promotion does not overwrite these keys, for example a database address.')}</p>
       {mayDiffer.length === 0 ? (
-        <p className="quiet">{t('There are none.')}</p>
+        <p className="quiet">{t('No keys defined.')}</p>
       ) : (
         <ul className="row kept-keys">
           {mayDiffer.map(key => (
             <li key={key}>
               <code>{key}</code>
               {canWrite && (
-                <button type="button" aria-label={t('Remove the key {{key}}', { key })} onClick={() => void attempt(() => letDiffer(namespaceId, [key], false).then(refresh))}>
+                <button type="button" aria-label={t('Remove key {{key}}', { key })} onClick={() => void attempt(() => letDiffer(namespaceId, [key], false).then(refresh))}>
                   ×
                 </button>
               )}
@@ -182,7 +182,7 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
         <form className="row" onSubmit={add}>
           <input className="mono" size={24} required pattern=".*\S.*" aria-label={t('Key')} placeholder="spring.datasource.url" value={typed} onChange={event => setTyped(event.target.value)} />
           <button type="submit" className="button">
-            {t('Add the key')}
+            {t('Add key')}
           </button>
         </form>
       )}
@@ -196,7 +196,7 @@ function Colours({ settings: { namespaceId, colour } }: { settings: NamespaceSet
   const refresh = useRefresh();
   /** What is shown until the server has it. Arrow keys choose one after the other, so the requests wait for each other. */
   const [pending, setPending] = useState<{ colour: Colour | ''; saved: Promise<void> } | null>(null);
-  const names = { '': t('No colour'), red: t('Red'), orange: t('Orange'), green: t('Green'), blue: t('Blue'), purple: t('Purple') };
+  const names = { '': t('No color'), red: t('Red'), orange: t('Orange'), green: t('Green'), blue: t('Blue'), purple: t('Purple') };
   const choose = (wanted: Colour | ''): void => {
     const saved = Promise.resolve(pending?.saved).then(() => attempt(() => put(SETTINGS, { namespaceId, colour: wanted }).then(refresh)));
     setPending({ colour: wanted, saved });
@@ -204,9 +204,9 @@ function Colours({ settings: { namespaceId, colour } }: { settings: NamespaceSet
   };
   return (
     <>
-      <p className="second">{t('It stands beside the name everywhere, so that nobody takes production for a test.')}</p>
+      <p className="second">{t('Shown next to the namespace name.')}</p>
       <fieldset className="row colours">
-        <legend className="hidden">{t('Colour')}</legend>
+        <legend className="hidden">{t('Color')}</legend>
         {(['', ...COLOURS] as const).map(one => (
           <label key={one} className="pick">
             <input type="radio" name="colour" checked={(pending?.colour ?? colour ?? '') === one} onChange={() => choose(one)} />

@@ -23,7 +23,7 @@ export const useOutlook = (namespaceId: string, rules: readonly Rule[], enabled 
 
 function useApprovals(): (count: number) => string {
   const { t } = useTranslation();
-  return count => t('{{count}} approvals', { count, defaultValue_one: '1 approval' });
+  return count => t('{{count}} approvals', { count });
 }
 
 /** For a column of the list. */
@@ -33,8 +33,8 @@ export function useRulesInShort(): (rules: readonly Rule[]) => string {
   return rules => {
     const forAll = strictest(rules.filter(isForAll));
     if (strictest(rules) === 0) return t('No rule');
-    if (forAll === 0) return t('{{approvals}} for some', { approvals: approvals(strictest(rules)) });
-    return forAll < strictest(rules) ? t('{{approvals}}, more for some', { approvals: approvals(forAll) }) : approvals(forAll);
+    if (forAll === 0) return t('{{approvals}} for some configs', { approvals: approvals(strictest(rules)) });
+    return forAll < strictest(rules) ? t('{{approvals}}, more for some configs', { approvals: approvals(forAll) }) : approvals(forAll);
   };
 }
 
@@ -45,7 +45,7 @@ export function useCovered(): (line: Line) => string {
     const [group, name] = [revealed(line.groupName), revealed(line.dataId)];
     if (line.isAi) return t('MCP servers, agents, prompts and skills');
     if (isForAll(line)) return t('All configs');
-    return !name ? t('The group {{group}}', { group }) : !group ? t('Configs named {{name}}', { name }) : t('{{name}} in the group {{group}}', { name, group });
+    return !name ? t('Group {{group}}', { group }) : !group ? t('Data ID {{name}}', { name }) : t('{{name}} in group {{group}}', { name, group });
   };
 }
 
@@ -54,7 +54,7 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
   const { t } = useTranslation();
   const [covered, approvals] = [useCovered(), useApprovals()];
   const lines = linesOf(rules);
-  if (lines.length === 0) return <p className="second">{t('No rule: whoever may write can publish at once.')}</p>;
+  if (lines.length === 0) return <p className="second">{t('No rule: users with write access can publish immediately.')}</p>;
   return (
     <ul className="rules">
       {lines.map((line, at) => (
@@ -81,9 +81,9 @@ export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   const names = approversOf(line, outlook.about, outlook);
   return (
     <>
-      <span className="under">{t('Could approve ({{number}}): {{names}}', { number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`, names: someOf(names) })}</span>
+      <span className="under">{t('Eligible approvers ({{number}}): {{names}}', { number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`, names: someOf(names) })}</span>
       {names.length <= line.approvals && (
-        <span className="under warn">{t('Too few: with the author it takes {{needed}} users who may write this. Otherwise a change cannot get its approvals.', { needed: line.approvals + 1 })}</span>
+        <span className="under warn">{t('Not enough approvers: this rule requires {{needed}} users with write access, including the author.', { needed: line.approvals + 1 })}</span>
       )}
     </>
   );
@@ -120,23 +120,23 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
       ))}
       {Object.keys(programs).length > 0 && (
         <p className="warn">
-          {t('These programs have published within 30 days, and would be refused:')} {inList(Object.keys(programs).slice(0, 20))}
+          {t('These API clients published in the last 30 days and would be rejected:')} {inList(Object.keys(programs).slice(0, 20))}
         </p>
       )}
       {(leftOpen.length > 0 || !rules.some(isForAll)) && (
         <div className="left-open">
-          <b>{t('Needs no approval')}</b>
+          <b>{t('No approval required')}</b>
           <ul className="bullets second">
-            {!rules.some(isForAll) && <li>{t('Configs that no rule names')}</li>}
+            {!rules.some(isForAll) && <li>{t('Configs that match no rule')}</li>}
             {openOfAi.length > 0 && (
               <li>
-                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in the groups {{groups}}', { groups: inList(openOfAi) })}{' '}
+                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in groups {{groups}}', { groups: inList(openOfAi) })}{' '}
                 <button type="button" className="button" onClick={onCoverAi}>
-                  {t('Cover them too')}
+                  {t('Require approval for these too')}
                 </button>
               </li>
             )}
-            {leftOpen.includes('mapping') && <li>{t('The group mapping, to which Dubbo applications write by themselves')}</li>}
+            {leftOpen.includes('mapping') && <li>{t('Group “mapping” (written automatically by Dubbo)')}</li>}
           </ul>
         </div>
       )}

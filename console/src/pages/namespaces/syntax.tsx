@@ -30,7 +30,7 @@ const read = (lines: string): Rules['patterns'] =>
 export function useSyntaxInShort(): (rules: Rules) => string {
   const { t } = useTranslation();
   return ({ mode, patterns }) => {
-    const name = { off: t('No check'), warn: t('Warns'), refuse: t('Refuses errors') }[mode];
+    const name = { off: t('Off'), warn: t('Warn'), refuse: t('Reject errors') }[mode];
     return patterns.length > 0 ? t('{{mode}}, with exceptions', { mode: name }) : name;
   };
 }
@@ -38,7 +38,7 @@ export function useSyntaxInShort(): (rules: Rules) => string {
 /** What happens in each mode. */
 export function useModes(): Record<Mode, string> {
   const { t } = useTranslation();
-  return { off: t('Publish it; nothing is checked'), warn: t('Publish it with a warning'), refuse: t('Refuse it') };
+  return { off: t('Publish without checking'), warn: t('Publish with a warning'), refuse: t('Reject') };
 }
 
 export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onClose: () => void }) {
@@ -49,7 +49,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
   const modes = Object.entries(useModes());
   return (
     <FormDialog
-      title={t('Syntax check of {{name}}', { name: namespace.namespaceShowName })}
+      title={t('Syntax check for {{name}}', { name: namespace.namespaceShowName })}
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
@@ -61,7 +61,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
       <Loaded query={query}>
         {rules => (
           <>
-            <Field name={t('A config with a syntax error')} help={t('JSON, YAML, TOML, XML and properties are checked as applications read them.')}>
+            <Field name={t('Configs with syntax errors')} help={t('Applies to JSON, YAML, TOML, XML and properties.')}>
               <select name="mode" defaultValue={rules.mode}>
                 {modes.map(([mode, name]) => (
                   <option key={mode} value={mode}>
@@ -70,7 +70,7 @@ export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onC
                 ))}
               </select>
             </Field>
-            <Field name={t('Exceptions')} help={t('One data ID on each line, with off, warn or refuse: *.xml=off')}>
+            <Field name={t('Exceptions')} help={t('One Data ID per line, with off, warn or refuse. Example: *.xml=off')}>
               <textarea name="patterns" className="mono" rows={4} defaultValue={written(rules.patterns)} />
             </Field>
           </>

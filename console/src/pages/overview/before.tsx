@@ -20,7 +20,7 @@ export function JustBefore({ failing, lost }: { failing?: ServiceHit; lost: Lost
   return (
     <>
       <p className="bar second">
-        {t('Failing since')} <Time ms={sinceMs} />
+        {t('Unhealthy since')} <Time ms={sinceMs} />
       </p>
       <Cause service={nameOf(failing)} sinceMs={sinceMs} />
     </>

@@ -133,10 +133,10 @@ export function Connect({ isEmpty, onHide }: { isEmpty: boolean; onHide: () => v
       {install && <Command text={install} />}
       <Command text={code(host, port)} />
       <p className="pad second" style={{ paddingTop: 0 }}>
-        {session.loginsRequired && <>{t('Applications must log in: add a user name and a password.')} </>}
+        {session.loginsRequired && <>{t('Client authentication is enabled: add a username and password.')} </>}
         {isEmpty && (
           <>
-            {t('Or begin with your data:')} <Link to="/configs">{t('create a config or import a zip file from Nacos')}</Link>
+            {t('Or start with your data:')} <Link to="/configs">{t('create a config or import a zip file from Nacos')}</Link>
           </>
         )}
       </p>

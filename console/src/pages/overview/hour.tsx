@@ -13,7 +13,7 @@ export function Hour() {
       <div className="section">
         <h2>{t('Last hour')}</h2>
         <div className="row">
-          <Link to="/activity?range=hour">{t('What happened')}</Link>
+          <Link to="/activity?range=hour">{t('Timeline')}</Link>
           <Link to="/cluster">{t('More charts')}</Link>
         </div>
       </div>

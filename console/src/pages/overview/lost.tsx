@@ -69,7 +69,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
     <>
       <div className="note bad" role="alert">
         <p>
-          <strong>{t('{{count}} services lost their last instance.', { count })}</strong> {t('Their applications have died, or cannot reach the cluster.')}
+          <strong>{t('{{count}} services lost all instances.', { count })}</strong> {t('The applications crashed or cannot reach the cluster.')}
         </p>
         {lost.every(canDismiss) && (
           <button type="button" className="button" onClick={() => act(dismissAll)}>
@@ -100,7 +100,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
             {t('Show {{count}} more', { count: lost.length - shown.length })}
           </button>
         ) : (
-          lost.length < count && t('The latest {{shown}} of {{all}} are listed.', { shown: lost.length, all: count })
+          lost.length < count && t('Showing the latest {{shown}} of {{all}}.', { shown: lost.length, all: count })
         )}
       </p>
     </>
@@ -112,7 +112,7 @@ export function LostLine({ one }: { one: Lost }) {
   return (
     <p>
       <strong>
-        <Service one={one} /> {t('lost its last instance:')}
+        <Service one={one} /> {t('lost all instances:')}
       </strong>{' '}
       <Facts one={one} />
     </p>
@@ -125,7 +125,7 @@ function Facts({ one }: { one: Lost }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('{{count}} clients subscribed to it at that time.', { count: one.subscribers })}{' '}
+      <Time ms={one.atMs} />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('It had {{count}} subscribers at the time.', { count: one.subscribers })}{' '}
       <LastInstance of={one} />
     </>
   );
@@ -147,7 +147,7 @@ export function LastInstance({ of: { lastAddress, configs = [] } }: { of: Lost }
       {lastAddress && t('Its last instance was {{address}}.', { address: lastAddress })}{' '}
       {links.length > 0 && (
         <>
-          {t('It read:')} <Listed parts={links} /> {configs.length > READ_MAX && t('and {{count}} more', { count: configs.length - READ_MAX })}
+          {t('Configs it used:')} <Listed parts={links} /> {configs.length > READ_MAX && t('and {{count}} more', { count: configs.length - READ_MAX })}
         </>
       )}
     </>

@@ -23,7 +23,7 @@ export function WaitingProposals() {
   return (
     <div className="note" role="status">
       <div className="grow stack">
-        <strong>{t('{{count}} proposals wait for you.', { count: waiting.length })}</strong>
+        <strong>{t('{{count}} proposals need your attention.', { count: waiting.length })}</strong>
         {waiting.slice(0, NAMED_MAX).map(one => (
           <p key={one.id}>
             <Link className="in-text" to={`/proposals/${one.id}`}>
@@ -35,7 +35,7 @@ export function WaitingProposals() {
       </div>
       {waiting.length > NAMED_MAX && (
         <Link className="button" to="/proposals">
-          {t('Open the list')}
+          {t('Show proposals')}
         </Link>
       )}
     </div>
@@ -44,22 +44,22 @@ export function WaitingProposals() {
 
 export function FailingWebhooks({ query }: { query: UseQueryResult<Hook[]> }) {
   const { t } = useTranslation();
-  if (query.error) return <Missing query={query}>{t('The state of the webhooks is unknown.')}</Missing>;
+  if (query.error) return <Missing query={query}>{t('Webhook status is unavailable.')}</Missing>;
   return query.data
     ?.filter(isFailing)
     .map(hook => (
       <div key={hook.number} className="note warn" role="status">
         <p>
-          <strong>{hook.isStopped ? t('The webhook {{name}} has stopped.', { name: hook.name || hook.host }) : t('The webhook {{name}} cannot deliver its messages.', { name: hook.name || hook.host })}</strong>{' '}
+          <strong>{hook.isStopped ? t('Webhook {{name}} has stopped.', { name: hook.name || hook.host }) : t('Webhook {{name}} is failing.', { name: hook.name || hook.host })}</strong>{' '}
           {inOwnWords(hook.error ?? '')}
           {!!hook.failingSinceMs && (
             <span className="under">
-              {t('Failing since')} <Time ms={hook.failingSinceMs} />
+              {t('Unhealthy since')} <Time ms={hook.failingSinceMs} />
             </span>
           )}
         </p>
         <Link className="button" to="/webhooks">
-          {t('Open the webhooks')}
+          {t('Open webhooks')}
         </Link>
       </div>
     ));

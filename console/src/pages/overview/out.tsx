@@ -28,14 +28,14 @@ export function TakenOut({ count }: { count: number }) {
   const canPutBack = all.every(one => one.ip === address && rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName));
   return (
     <div className="note">
-      <p>{t('{{count}} instances are taken out of service.', { count })}</p>
+      <p>{t('{{count}} instances are offline.', { count })}</p>
       {address && canPutBack && (
         <button type="button" className="button" onClick={() => void attempt(() => putBack(all))}>
-          {t('Put {{address}} back', { address })}
+          {t('Bring {{address}} online', { address })}
         </button>
       )}
       <Link className="button" to="/machines?state=out">
-        {t('Open the list')}
+        {t('Show instances')}
       </Link>
     </div>
   );

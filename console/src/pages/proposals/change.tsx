@@ -42,14 +42,14 @@ export function Named({ name, isLink = false }: { name: Proposed; isLink?: boole
   const { t } = useTranslation();
   const entry = entryOf(name);
   const parts: Partial<Record<string, string>> = {
-    'mcp-server-versions': t('list of versions'),
-    'agent': t('list of versions'),
-    'mcp-server': t('one version'),
-    'agent-version': t('one version'),
+    'mcp-server-versions': t('version list'),
+    'agent': t('version list'),
+    'mcp-server': t('version'),
+    'agent-version': t('version'),
     'mcp-tools': t('tools'),
     'mcp-resources': t('resources'),
   };
-  const facts = entry ? [aiKindName(t, entry.kind), parts[name.groupName]] : [name.groupName, name.grayName && t('variant {{name}}', { name: name.grayName })];
+  const facts = entry ? [aiKindName(t, entry.kind), parts[name.groupName]] : [name.groupName, name.grayName && t('gray version {{name}}', { name: name.grayName })];
   const called = revealed(entry?.name ?? name.dataId);
   return (
     <>
@@ -91,7 +91,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const resource = name.resourceRevision === undefined ? null : entry;
   const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isHurried(proposal));
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
-  const removal = name.grayName ? t('The variant ends with this proposal.') : t('This proposal deletes it.');
+  const removal = name.grayName ? t('This proposal stops the gray release.') : t('This proposal deletes it.');
   return (
     <section className="proposal-change">
       <div className="section">
@@ -109,13 +109,13 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
         {shows && isOpen && !entry && !name.grayName && content !== null && <Apart name={name} ending={ending} />}
         {isOpen && earlier && (
           <p className="second">
-            <Link to={`/proposals/${earlier.id}`}>{t('It goes on from proposal {{number}}, which has an earlier time.', { number: earlier.id })}</Link>
+            <Link to={`/proposals/${earlier.id}`}>{t('Based on proposal {{number}}, which is scheduled earlier.', { number: earlier.id })}</Link>
           </p>
         )}
         {!shows && (
           <p>
             <button type="button" className="button" onClick={() => setShows(true)}>
-              {t('Show the difference')}
+              {t('Show diff')}
             </button>
           </p>
         )}
@@ -123,13 +123,13 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
       {shows && resource && <ResourceChange entry={resource} proposal={proposal} text={text} />}
       {shows && !resource && before === undefined && content !== null && (
         <Suspense fallback={<div className="editor" />}>
-          <p className="pad second">{t('This is the whole proposed text. The one from before is not kept.')}</p>
+          <p className="pad second">{t('This is the full proposed content. The previous version is no longer stored.')}</p>
           <Editor text={readable(content)} type={type ?? 'text'} label={t('Proposed')} />
         </Suspense>
       )}
       {shows && !resource && before !== undefined && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Made from'), t('Proposed')]} />
+          <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Base version'), t('Proposed')]} />
         </Suspense>
       )}
     </section>
@@ -144,7 +144,7 @@ function Reached({ name: proposed }: { name: Proposed }) {
   if (!data) return null;
   return (
     <p>
-      <Link to={`${configPath(name)}/readers`}>{t('{{count}} clients listen to it', { count: data.listening })}</Link>
+      <Link to={`${configPath(name)}/readers`}>{t('{{count}} listeners', { count: data.listening })}</Link>
     </p>
   );
 }

@@ -15,7 +15,7 @@ test('a label that moves shows what its programs get instead', () => {
 
 test('a new version hides nothing else that changes', () => {
   const after = { ...LIVE, isDisabled: true, labels: { latest: '3', stable: '1' }, versions: [...LIVE.versions, version('3')] };
-  expect(told(LIVE, after)).toEqual([['Latest version: 2 > 3', 'Version 3:  > online', 'Switched off: no > yes'], ['2 > 3']]);
+  expect(told(LIVE, after)).toEqual([['Latest version: 2 > 3', 'Version 3:  > online', 'Disabled: no > yes'], ['2 > 3']]);
 });
 
 test('drafts, new entries and deletions have a difference', () => {

@@ -14,7 +14,7 @@ function factsOf(t: TFunction, resource: Resource | undefined): Map<string, stri
     [t('Description'), description],
     [t('Tags'), tags.map(tag => (tag.includes(',') ? JSON.stringify(tag) : tag)).join(', ')],
     [t('Owner'), owner],
-    [t('Switched off'), isDisabled ? t('yes') : t('no')],
+    [t('Disabled'), isDisabled ? t('yes') : t('no')],
     [t('Public scope'), isPublic ? t('yes') : t('no')],
   ]);
 }

@@ -38,18 +38,18 @@ export function Hurry({ proposal: { id, revision, configs, author, reason, neede
   return (
     <>
       <button type="button" className="button danger" onClick={() => setChanges(changesOf(configs, texts, texts.map(one => plain(one.content ?? ''))))}>
-        {t('Publish in an emergency…')}
+        {t('Emergency publish…')}
       </button>
       {changes && (
         <Release
-          title={t('Publish without an approval?')}
+          title={t('Publish without approval?')}
           action={t('Publish now')}
           changes={changes}
           send={route => (route.propose ? revise(id, revision, changes, route) : sendChanges(changes, route))}
           allowed={{ ...rights, approvals: needed }}
           begin={{ choice: 'emergency' }}
           reason={reason}
-          done={t('Its texts were published in an emergency.')}
+          done={t('Its changes were published in an emergency.')}
           onDone={({ isProposed }) => (isProposed ? onReadAgain() : close(id, author === user, HURRIED))}
           onConflict={onReadAgain}
           onClose={() => setChanges(null)}
@@ -82,13 +82,13 @@ export function HurryRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) {
   return (
     <>
       <button type="button" className="button danger" onClick={() => setIsAsked(true)}>
-        {t('Publish in an emergency…')}
+        {t('Emergency publish…')}
       </button>
       {isAsked && (
-        <FormDialog title={t('Publish without an approval?')} action={t('Publish now')} danger wide onDo={lower} onClose={() => setIsAsked(false)}>
+        <FormDialog title={t('Publish without approval?')} action={t('Publish now')} danger wide onDo={lower} onClose={() => setIsAsked(false)}>
           <Rules proposal={proposal} />
           <p className="second">{t('The proposal will be closed.')}</p>
-          <Field name={t('Why nobody else can approve it')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
+          <Field name={t('Reason for skipping approval')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
             <input maxLength={300} required pattern=".*\S.*" autoFocus value={why} onChange={event => setWhy(event.target.value)} />
           </Field>
         </FormDialog>

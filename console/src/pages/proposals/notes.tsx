@@ -34,27 +34,27 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
   if (phase === 'rejected') {
     return (
       <Note tone="bad">
-        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('somebody') })}</strong> {lastWords(proposal)?.text}
+        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('another user') })}</strong> {lastWords(proposal)?.text}
       </Note>
     );
   }
-  const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('somebody') };
+  const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('another user') };
   return (
     <>
       {isOutdated && proposal.rules && <OtherRules id={proposal.id} {...proposal.rules} />}
       {isOutdated && !proposal.rules && (
         <Note tone="warn">
-          {t('Somebody has published meanwhile. Propose the change again on the present text.')} {when && t('As it is, it will not be published at its time.')}
+          {t('A newer version was published in the meantime. Propose the change again based on that version.')} {when && t('It will not be published on schedule unless this is fixed.')}
         </Note>
       )}
       {why && (
         <Note tone="bad">
-          <strong>{t('It was not published at its time:')}</strong> {why}
+          <strong>{t('It was not published on schedule:')}</strong> {why}
         </Note>
       )}
       {when && !isOutdated && (
         <Note>
-          <strong>{isApproved ? t('Will be published on {{time}}.', when) : t('Will be published on {{time}}, if it is approved by then.', when)}</strong> {t('{{user}} has set this time.', when)}
+          <strong>{isApproved ? t('Scheduled for {{time}}.', when) : t('Scheduled for {{time}}, if approved by then.', when)}</strong> {t('Scheduled by {{user}}.', when)}
         </Note>
       )}
       {warnings
@@ -75,12 +75,12 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
   const { data, isPending } = useQuery({ queryKey: ['rules since', id], queryFn: readSettings, gcTime: 0 });
   if (isPending) return null;
   const present = settingsIn(data, namespaceId).rules;
-  if (data && !lowers(present, rules) && !lowers(rules, present)) return <Note>{t('The rules are already as proposed. Nothing is left to do, and the proposal can be closed.')}</Note>;
+  if (data && !lowers(present, rules) && !lowers(rules, present)) return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
   return (
     <div className="note warn" role="status">
-      <p>{t('The rules were changed meanwhile. Propose the change again on the page of the namespace.')}</p>
+      <p>{t('The rules changed in the meantime. Propose the change again on the namespace page.')}</p>
       <Link className="button" to={namespacePath(namespaceId)}>
-        {t('Open the namespace')}
+        {t('Open namespace')}
       </Link>
     </div>
   );
@@ -103,13 +103,13 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
   const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isHurried(proposal) });
-  const facts = { user: endedBy || t('somebody'), time: moment(endedMs, i18n.language) };
-  const ordinary = useWasTimed(proposal) ? t('Published by the server, {{time}}: the time that {{user}} had set.', facts) : t('Published by {{user}}, {{time}}.', facts);
+  const facts = { user: endedBy || t('another user'), time: moment(endedMs, i18n.language) };
+  const ordinary = useWasTimed(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
         <strong>{isHurried(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
-        {!entry && !stands && Boolean(texts?.length) && t('Another text has replaced it since.')}
+        {!entry && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
       {stands && release ? (
         <UndoButton made={{ release }} asks />

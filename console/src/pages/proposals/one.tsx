@@ -35,7 +35,7 @@ export function ProposalPage() {
   return (
     <>
       <Head title={t('Proposal {{number}}', { number: id })} path={<Link to="/proposals">{t('Proposals')}</Link>} />
-      <Loaded query={query}>{() => <Empty title={t('There is no such proposal')} about={t('It has ended long ago, or you may not read its configs.')} />}</Loaded>
+      <Loaded query={query}>{() => <Empty title={t('Proposal not found')} about={t('It was closed long ago, or you do not have access to its configs.')} />}</Loaded>
     </>
   );
 }
@@ -86,7 +86,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
         path={<Link to="/proposals">{t('Proposals')}</Link>}
         about={
           <>
-            <ProposalState proposal={proposal} /> {t('Proposal {{number}} by {{user}}', { number: id, user: author || t('somebody') })}
+            <ProposalState proposal={proposal} /> {t('Proposal {{number}} by {{user}}', { number: id, user: author || t('another user') })}
           </>
         }
       >
@@ -100,7 +100,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
         {(proposal.isOutdated || !isOpen) && isReplaceable && !canRevise && !query.isLoading && configs[0] && <Again name={configs[0]} />}
         {successor && (
           <Link className="button" to={`/proposals/${successor.id}`}>
-            {t('Followed by proposal {{number}}', { number: successor.id })}
+            {t('Superseded by proposal {{number}}', { number: successor.id })}
           </Link>
         )}
       </Head>
@@ -109,9 +109,9 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
         <div className="fill">
           {isChanged ? (
             <div className="note warn" role="alert">
-              <p>{t('The proposal was changed after you opened it.')}</p>
+              <p>{t('The proposal was updated after you opened it.')}</p>
               <button type="button" className="button" onClick={() => void onReadAgain()}>
-                {t('Show the new revision')}
+                {t('Show new revision')}
               </button>
             </div>
           ) : rules ? (
@@ -149,7 +149,7 @@ function Forgotten({ proposal }: { proposal: Proposal }) {
           <Title name={one} />
         </div>
       ))}
-      <p className="pad second">{t('The server does not keep the texts of this proposal any more.')}</p>
+      <p className="pad second">{t('The content of this proposal is no longer stored.')}</p>
     </>
   );
 }

@@ -53,7 +53,7 @@ function Pair({ name, sides }: { name: string; sides: [Side, Side] }) {
       {before.isKnown && after.isKnown ? (
         <Differences changes={changesBetween(before.texts, after.texts)} labels={[before.label, after.label]} />
       ) : (
-        <p className="entry-part warn">{t('This difference cannot be shown here. Compare the versions on the page of the entry.')}</p>
+        <p className="entry-part warn">{t('This diff cannot be shown here. Compare the versions on the page of the entry.')}</p>
       )}
     </>
   );
@@ -70,7 +70,7 @@ function Afterwards({ entry, resource, proposal }: { entry: AiName; resource: Re
           <Compared name={entry} {...versions} />
         ) : (
           <div className="bar stack">
-            <p className="second">{t('This is the state after the proposal. The one from before is not kept.')}</p>
+            <p className="second">{t('This is the state after the proposal. The previous state is no longer stored.')}</p>
             <Attributes changed={changedFacts(t, undefined, resource).map(one => ({ ...one, live: one.proposed }))} />
           </div>
         )

@@ -24,7 +24,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
   const { id, revision, schedule } = proposal;
   const isOpen = proposal.phase === 'open';
   const isOutdated = texts.some(one => one.isOutdated);
-  const title = isOutdated || !isOpen ? t('Propose again') : t('Edit the proposal');
+  const title = isOutdated || !isOpen ? t('Propose again') : t('Edit proposal');
   const [drafts, setDrafts] = useState(() => texts.map(one => renewed(one, { mine: t('proposed'), theirs: t('published') })));
   const [first] = useState(drafts);
   const [edition, setEdition] = useState(0);
@@ -48,12 +48,12 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
         isRevision={isOpen}
         reason={proposal.reason}
         begin={{ choice: 'propose', when: partsOf(isOpen ? schedule?.atMs : undefined) }}
-        done={t('{{count}} configs were written.', { count: changes.length })}
+        done={t('Wrote {{count}} configs.', { count: changes.length })}
         onDone={onRevised}
         onConflict={onRevised}
         onClose={() => setChanges(null)}
       >
-        {isOpen && proposal.needed > 0 && <p className="second">{t('The proposal needs new approvals.')}</p>}
+        {isOpen && proposal.needed > 0 && <p className="second">{t('Existing approvals are reset.')}</p>}
       </Release>
     );
   }
@@ -66,9 +66,9 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
       onClose={onClose}
       onDo={async () => {
         const next = now();
-        if (next.some(hasMarks)) throw new Error(t('Choose one of the two texts at each mark first.'));
+        if (next.some(hasMarks)) throw new Error(t('Resolve all conflicts first.'));
         const all = changesOf(proposal.configs, texts, next);
-        if (all.length === 0) throw new Error(t('Nothing has changed.'));
+        if (all.length === 0) throw new Error(t('No changes.'));
         setDrafts(next);
         reads.clear();
         setChanges(all);
@@ -77,16 +77,16 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
     >
       {proposal.phase === 'rejected' && !isHurried(proposal) && (
         <p>
-          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('somebody') })}</strong> {lastWords(proposal)?.text}
+          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('another user') })}</strong> {lastWords(proposal)?.text}
         </p>
       )}
-      {isOutdated && <p className="second">{t('What others have published is a part of the texts now.')}</p>}
+      {isOutdated && <p className="second">{t('Changes published by others were merged into the content.')}</p>}
       {isMarked && (
         <div className="note warn" role="alert">
-          <p>{t('You have both changed the same lines: choose at each mark.')}</p>
+          <p>{t('You both changed the same lines. Resolve each conflict.')}</p>
           {(['mine', 'theirs'] as const).map(whose => (
             <button key={whose} type="button" className="button" onClick={() => take(whose)}>
-              {whose === 'mine' ? t('Take the proposed lines') : t('Take the published lines')}
+              {whose === 'mine' ? t('Use proposed changes') : t('Use published changes')}
             </button>
           ))}
         </div>

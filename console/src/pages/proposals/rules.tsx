@@ -16,8 +16,8 @@ export function Rules({ proposal: { rules, oldRules } }: { proposal: Proposal })
           <NamespaceName id={rules!.namespaceId} />
         </Link>
       </h2>
-      <Side title={t('Rules before')} rules={oldRules} none={t('No change needs an approval.')} />
-      <Side title={t('Proposed rules')} rules={rules!.rules} none={t('No change needs an approval any more.')} />
+      <Side title={t('Previous rules')} rules={oldRules} none={t('Changes do not require approval.')} />
+      <Side title={t('Proposed rules')} rules={rules!.rules} none={t('Changes will no longer require approval.')} />
     </div>
   );
 }

@@ -50,7 +50,7 @@ export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
   const names: Record<Action, string> = {
     approve: t('Approve'),
     publish: schedule ? t('Publish now instead…') : t('Publish…'),
-    schedule: schedule ? t('Change the time…') : t('Publish at…'),
+    schedule: schedule ? t('Reschedule…') : t('Schedule…'),
     reject: t('Reject…'),
     withdraw: t('Withdraw…'),
   };
@@ -61,7 +61,7 @@ export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
       {proposal.phase === 'open' && (needed > 0 || actions.length > 0) && (
         <section className="stack">
           {needed > 0 && <h2>{isApproved ? t('Approved') : t('{{given}} of {{needed}} approvals', { given, needed })}</h2>}
-          {user !== null && proposal.editors.includes(user) && !isApproved && <p className="help">{t('Somebody else must approve what you have written.')}</p>}
+          {user !== null && proposal.editors.includes(user) && !isApproved && <p className="help">{t('You cannot approve your own changes.')}</p>}
           {actions.map(action => (
             <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={!isShown && action !== 'reject' && action !== 'withdraw'} onClick={() => setAsked(action)}>
               {names[action]}
@@ -86,8 +86,8 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
   const isChanged = proposal.revision !== seen && action !== 'withdraw';
   if (!isBusy && (isChanged || !isPossible(action, proposal, user))) {
     return (
-      <FormDialog key="over" title={title} action={isChanged ? t('Show the new revision') : t('Show the proposal')} onClose={onClose} onDo={onReadAgain}>
-        <p role="alert">{isChanged ? t('The proposal was changed after you opened it.') : t('The proposal is in another state now.')}</p>
+      <FormDialog key="over" title={title} action={isChanged ? t('Show new revision') : t('Show proposal')} onClose={onClose} onDo={onReadAgain}>
+        <p role="alert">{isChanged ? t('The proposal was updated after you opened it.') : t('The status of the proposal has changed.')}</p>
       </FormDialog>
     );
   }
@@ -110,25 +110,25 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
       {isMistaken && action !== 'reject' && action !== 'withdraw' && (
         <p className="bad">
-          {t('A text has a syntax error.')} {t('Applications may fail to read it.')}
+          {t('The content has a syntax error.')} {t('Applications may fail to parse it.')}
         </p>
       )}
       {action === 'approve' && (
         <>
           <p className="second">
-            {t('You approve exactly these texts. Whoever changes them needs new approvals.')} {time && t('Will be published on {{time}}.', { time })}
+            {t('Your approval applies to this revision only. Any edit resets it.')} {time && t('Scheduled for {{time}}.', { time })}
           </p>
           {!schedule && given + 1 >= needed && (
             <label className="pick">
               <input type="checkbox" checked={publishes} onChange={event => setPublishes(event.target.checked)} />
-              {t('Publish it now, too')}
+              {t('Also publish now')}
             </label>
           )}
         </>
       )}
       {action === 'withdraw' && <p className="second">{t('Nothing will be published. The proposal stays in the list.')}</p>}
-      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes will be published together, or none.', { count: configs.length }) : t('The change will be published.')}</p>}
-      {action === 'publish' && time && <p className="warn">{t('It will be published now, and not on {{time}}.', { time })}</p>}
+      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes will be published atomically.', { count: configs.length }) : t('The change will be published.')}</p>}
+      {action === 'publish' && time && <p className="warn">{t('It will be published now instead of on {{time}}.', { time })}</p>}
       {action === 'reject' && (
         <Field name={t('Reason')}>
           <textarea name="text" rows={3} maxLength={1_000} required autoFocus />
@@ -137,7 +137,7 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
       {action === 'schedule' && (
         <>
           <TimeField when={when} onChange={setWhen} />
-          {proposal.approvals.length > 0 && <p className="warn">{t('The present approvals end: others must approve the time, too.')}</p>}
+          {proposal.approvals.length > 0 && <p className="warn">{t('Existing approvals are reset, because the schedule also needs approval.')}</p>}
         </>
       )}
     </FormDialog>
@@ -151,7 +151,7 @@ function Concerned({ proposal: { configs, rules } }: { proposal: Proposal }) {
     <ul className="proposal-concerned">
       {rules ? (
         <li>
-          <strong>{t('Rules for approvals')}</strong>{' '}
+          <strong>{t('Approval rules')}</strong>{' '}
           <span className="second">
             <NamespaceName id={rules.namespaceId} />
           </span>
@@ -179,14 +179,14 @@ function Events({ proposal }: { proposal: Proposal }) {
   const [asks, setAsks] = useState(false);
   const refresh = useRefresh();
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
-  const by = (user: string) => ({ user: user || t('somebody') });
+  const by = (user: string) => ({ user: user || t('another user') });
   const hurried = isHurried(proposal);
   const reason = phase === 'rejected' || hurried ? lastWords(proposal) : undefined;
-  const published = useWasTimed(proposal) ? t('The server published it at the given time') : t('{{user}} published it', by(endedBy));
-  const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('The server closed it') };
+  const published = useWasTimed(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
+  const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically') };
   const timed = [
     ...comments.filter(one => one !== reason).map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
-    ...(revision !== id && revisedMs ? [{ what: t('Its texts or its time were changed'), atMs: revisedMs }] : []),
+    ...(revision !== id && revisedMs ? [{ what: t('Content or schedule updated'), atMs: revisedMs }] : []),
   ].sort((one, other) => one.atMs - other.atMs);
   const isAfterEnd = (one: { atMs: number }): boolean => phase !== 'open' && one.atMs > endedMs;
   const all: Happening[] = [
@@ -198,7 +198,7 @@ function Events({ proposal }: { proposal: Proposal }) {
   ];
   return (
     <section className="stack">
-      <h2>{t('So far')}</h2>
+      <h2>{t('Timeline')}</h2>
       <ol className="proposal-events">
         {all.map(({ what, atMs, words }, at) => (
           <li key={at}>
@@ -208,7 +208,7 @@ function Events({ proposal }: { proposal: Proposal }) {
         ))}
       </ol>
       <button type="button" className="button wide" onClick={() => setAsks(true)}>
-        {t('Comment…')}
+        {t('Add comment…')}
       </button>
       {asks && (
         <FormDialog title={t('Comment')} action={t('Send')} onClose={() => setAsks(false)} onDo={form => put(PROPOSALS, { id, action: 'comment', text: text(form, 'text') }).then(refresh)}>

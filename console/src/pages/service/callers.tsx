@@ -54,7 +54,7 @@ export function WhoCalls({ service, instances }: { service: ServiceName; instanc
 
 function CalledBy({ found }: { found: Neighbours }) {
   const { t } = useTranslation();
-  if (found.callerCount === 0) return <p className="second">{t('Nobody subscribes to it. Clients that only ask from time to time are not listed.')}</p>;
+  if (found.callerCount === 0) return <p className="second">{t('No subscribers. Clients that query without subscribing are not listed.')}</p>;
   const shown = found.callers.reduce((sum, one) => sum + one.count, 0);
   return (
     <ul className="stack">
@@ -63,7 +63,7 @@ function CalledBy({ found }: { found: Neighbours }) {
           <Caller one={one} />
         </li>
       ))}
-      {shown < found.callerCount && <li className="second">{t('{{shown}} of {{all}} clients were looked at.', { shown, all: found.callerCount })}</li>}
+      {shown < found.callerCount && <li className="second">{t('Based on {{shown}} of {{all}} clients.', { shown, all: found.callerCount })}</li>}
     </ul>
   );
 }
@@ -96,8 +96,8 @@ function Caller({ one }: { one: Callers }) {
 function Own({ instances }: { instances: Instance[] }) {
   const { t } = useTranslation();
   const [fine, bad, out] = [instances.filter(one => one.enabled && one.healthy), instances.filter(one => one.enabled && !one.healthy), instances.filter(one => !one.enabled)];
-  if (instances.length === 0) return <p className="bad">{t('No instance: callers get an empty list.')}</p>;
-  const told = t('{{some}} of {{all}} instances take traffic.', { some: fine.length, all: instances.length });
+  if (instances.length === 0) return <p className="bad">{t('No instances. Callers get an empty list.')}</p>;
+  const told = t('{{some}} of {{all}} instances receive traffic.', { some: fine.length, all: instances.length });
   return (
     <>
       <p>
@@ -123,7 +123,7 @@ function Configs({ all }: { all: ConfigName[] }) {
   if (all.length === 0) return null;
   return (
     <>
-      <h3>{t('Reads these configs')}</h3>
+      <h3>{t('Configs used')}</h3>
       <ul className="stack">
         {all.map(one => (
           <li key={configPath(one)}>
@@ -142,19 +142,19 @@ function Calls({ found }: { found: Neighbours }) {
   const { t } = useTranslation();
   return (
     <>
-      {found.called.length === 0 && <p className="second">{t('It subscribes to no other service, or its instances have no connection of their own.')}</p>}
+      {found.called.length === 0 && <p className="second">{t('No subscriptions found. Instances without their own gRPC connection cannot be traced.')}</p>}
       <ul className="stack">
         {found.called.map(one => (
           <li key={servicePath(one.namespaceId, one.groupName, one.name)}>
             <Link to={`${servicePath(one.namespaceId, one.groupName, one.name)}/callers`}>{one.name}</Link>{' '}
-            <span className={one.healthy === 0 ? 'bad' : one.healthy < one.instances ? 'warn' : 'quiet'}>{t('{{healthy}} of {{all}} in service', { healthy: one.healthy, all: one.instances })}</span>
+            <span className={one.healthy === 0 ? 'bad' : one.healthy < one.instances ? 'warn' : 'quiet'}>{t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}</span>
             <span className="under">
               <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
             </span>
           </li>
         ))}
       </ul>
-      {!found.isCertain && found.called.length + found.configs.length > 0 && <p className="help">{t('Several processes run at these addresses. Services and configs of all of them are listed.')}</p>}
+      {!found.isCertain && found.called.length + found.configs.length > 0 && <p className="help">{t('Multiple processes run at these addresses. The services and configs of all of them are listed.')}</p>}
     </>
   );
 }
@@ -165,5 +165,5 @@ export function Noticed({ service }: { service: ServiceName }) {
   const { data } = useNeighbours(service);
   if (!data || data.callerCount === 0) return null;
   const names = inList(data.callers.slice(0, CONFIGS_MAX).map(callerName));
-  return <p className="bad">{t('{{count}} clients call it: {{names}}', { count: data.callerCount, names })}</p>;
+  return <p className="bad">{t('Called by {{count}} clients: {{names}}', { count: data.callerCount, names })}</p>;
 }

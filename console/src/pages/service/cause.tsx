@@ -72,7 +72,7 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
       <p>
         {isNamed && `${service.serviceName}${punct(': ')}`}
         <strong>
-          <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed just before, by {{user}}.', { user }) : t('was changed {{count}} minutes before, by {{user}}.', { count: minutes, user })}
+          <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed by {{user}} just before the failure.', { user }) : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
         </strong>{' '}
         <Time ms={row.atMs} />
         {row.reason && `${punct(': ')}${reasonInWords(row.reason)}`}
@@ -85,7 +85,7 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
         )}
       </p>
       <button type="button" className="button" onClick={() => setAsked('difference')}>
-        {t('Difference')}
+        {t('Show diff')}
       </button>
       {canTakeBack && !isRolledBack && (
         <button type="button" className="button" onClick={() => setAsked('back')}>

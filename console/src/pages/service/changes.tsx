@@ -20,7 +20,7 @@ export function Changes({ service }: { service: ServiceName }) {
   // The filter also finds services whose names begin so.
   const own = (all: AuditRow[]): AuditRow[] => all.filter(row => row.target === target || row.target.startsWith(`${target} `));
   return (
-    <Loaded query={query} empty={found => own(found.items).length === 0 && <Empty title={t('Nobody has changed it')} about={t('Applications that register instances are not listed.')} />}>
+    <Loaded query={query} empty={found => own(found.items).length === 0 && <Empty title={t('No changes yet')} about={t('Instance registrations by applications are not listed.')} />}>
       {found => <Acts rows={own(found.items)} caption={t('Changes')} />}
     </Loaded>
   );

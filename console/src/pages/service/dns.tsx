@@ -50,14 +50,14 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
   const name = query.data.fullName ?? query.data.name;
   if (reason === 'off' && !saysOff) return null;
   const reasons: Record<Reason, string> = {
-    off: t('This node has no DNS port. RNACOS_DNS_PORT opens one.'),
-    namespace: t('This namespace is not served. Add it to RNACOS_DNS_NAMESPACES.'),
-    characters: t('DNS names have only ASCII letters, digits, - and _, and 1 to 63 of them between two dots.'),
-    length: t('The name would have more than 253 characters.'),
-    reserved: t('The name addr is reserved for the addresses of instances.'),
-    case: t('DNS ignores case, and prefers the name in lower case.'),
-    taken: t('Its name means another service.'),
-    unknown: t('It gets a name with its first instance.'),
+    off: t('DNS is disabled on this node. Set RNACOS_DNS_PORT to enable it.'),
+    namespace: t('DNS is not enabled for this namespace. Add it to RNACOS_DNS_NAMESPACES.'),
+    characters: t('Each DNS label must consist of 1 to 63 ASCII letters, digits, - and _.'),
+    length: t('The name would exceed 253 characters.'),
+    reserved: t('The name addr is reserved for instance addresses.'),
+    case: t('DNS is case-insensitive and prefers the lowercase name.'),
+    taken: t('Another service has this DNS name.'),
+    unknown: t('The service gets a DNS name when its first instance registers.'),
   };
   return (
     <p className="bar second dns">

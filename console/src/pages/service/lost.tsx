@@ -21,7 +21,7 @@ export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
         {lost.map(one => (
           <LostLine key={idOf(one)} one={one} />
         ))}
-        {unnamed > 0 && <p>{t('Lost services that are not named here: {{count}}', { count: unnamed })}</p>}
+        {unnamed > 0 && <p>{t('More services that lost all instances: {{count}}', { count: unnamed })}</p>}
       </div>
     </div>
   );
@@ -32,15 +32,15 @@ export function WhenLost({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['losses'], queryFn: () => get<Loss[]>('v3/console/rnacos/services/lost', { fromMs: 0 }), refetchInterval: 10_000, retry: false });
   const last = query.data?.find(one => one.namespaceId === service.namespaceId && one.groupName === service.groupName && one.name === service.serviceName);
-  if (!last || last.endMs) return <Missing query={query}>{t('It is unknown whether this service has lost its last instance.')}</Missing>;
+  if (!last || last.endMs) return <Missing query={query}>{t('Could not check whether this service lost its instances.')}</Missing>;
   return (
     <>
       <div className="note bad" role="status">
         <p>
           <strong>
-            {t('Lost its last instance')}{punct(', ')}<Time ms={last.atMs} />{punct('.')}
+            {t('Lost all instances')}{punct(', ')}<Time ms={last.atMs} />{punct('.')}
           </strong>{' '}
-          {t('It was not deregistered: the application has died, or cannot reach the cluster.')} <LastInstance of={last} />
+          {t('The last instance was not deregistered. The application crashed or cannot reach the cluster.')} <LastInstance of={last} />
         </p>
       </div>
       <Cause service={service} sinceMs={last.atMs} read={last.configs} />

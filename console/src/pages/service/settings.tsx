@@ -71,7 +71,7 @@ function useCheckText(): (kind: string, ephemeral: boolean) => string {
   const { t } = useTranslation();
   const { healthChecks = 'all' } = useSession();
   return (kind, ephemeral) => {
-    if (ephemeral) return t('Not checked: heartbeats or connections tell whether an instance is healthy');
+    if (ephemeral) return t('Not checked: health is based on heartbeats or connections');
     if (kind !== 'TCP' && kind !== 'HTTP') return t('Not checked');
     const isOff = healthChecks === 'off' || (kind === 'HTTP' && healthChecks === 'tcp');
     return isOff ? t('Not checked: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind }) : t('Health check: {{kind}}', { kind });
@@ -87,7 +87,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
   const [cluster, setCluster] = useState<string | null>(null);
   const query = useQuery({ queryKey: ['service', service], queryFn: () => get<Described>('v3/console/ns/service', { ...service }) });
   if (query.error instanceof Refusal && query.error.status === 404) {
-    return <Empty title={t('This service no longer exists')} about={t('The server forgets a service and its settings a minute after its last instance.')} />;
+    return <Empty title={t('This service no longer exists')} about={t('A service and its settings are removed one minute after its last instance.')} />;
   }
   return (
     <Loaded query={query}>
@@ -115,7 +115,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
           {canWrite && (
             <div>
               <button type="button" className="button danger" aria-disabled={!isEmpty} onClick={() => isEmpty && setDeleting(true)}>
-                {t('Delete this service…')}
+                {t('Delete service…')}
               </button>
               {!isEmpty && <p className="help">{t('Only a service without instances can be deleted.')}</p>}
             </div>
@@ -133,7 +133,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
                 await refresh();
               }}
             >
-              <p className="second">{t('Its settings are deleted as well.')}</p>
+              <p className="second">{t('Its settings are also deleted.')}</p>
               <Noticed service={service} />
             </FormDialog>
           )}
@@ -168,7 +168,7 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
         await refresh();
       }}
     >
-      <Field name={t('Health check of persistent instances')} help={checkText(kind, false)}>
+      <Field name={t('Health check for persistent instances')} help={checkText(kind, false)}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           {[...kinds].map(one => (
             <option key={one}>{one}</option>
@@ -177,9 +177,9 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
       </Field>
       <label className="pick">
         <input name="own" type="checkbox" defaultChecked={set.useInstancePortForCheck} />
-        {t('Use the port of the instance')}
+        {t('Use the instance port')}
       </label>
-      <Field name={t('Other port')}>
+      <Field name={t('Custom port')}>
         <input name="port" type="number" min={0} max={65535} defaultValue={set.healthyCheckPort} />
       </Field>
     </FormDialog>
@@ -212,7 +212,7 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   return (
     <form key={count} onSubmit={submit}>
       <fieldset className="stack" disabled={!canWrite}>
-        <Field name={t('Protection threshold')} help={t('If the share of healthy instances is at or below this value, callers get all instances, also failing ones. 0 turns this off.')}>
+        <Field name={t('Protection threshold')} help={t('If the ratio of healthy instances is at or below this value, callers get all instances, including unhealthy ones. 0 disables protection.')}>
           <input name="threshold" type="number" min={0} max={1} step="any" defaultValue={shown.protectThreshold} />
         </Field>
         <MetadataField metadata={shown.metadata} />

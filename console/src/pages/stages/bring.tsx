@@ -81,7 +81,7 @@ export function Bring({ names, to, onlyNew = false, onDone, onClose }: Props) {
   }, [plans, to, withAttributes, isForced]);
   const from = inList([...new Set(names.map(one => place(one.namespaceId)))]);
   const facts = { from, to: place(to), place: place(to), name: (changes[0] ?? names[0])?.dataId, count: changes.length || names.length };
-  const title = facts.count === 1 ? t('Publish {{name}} from {{from}} to {{to}}?', facts) : t('Publish {{count}} configs from {{from}} to {{to}}?', facts);
+  const title = facts.count === 1 ? t('Promote {{name}} from {{from}} to {{to}}?', facts) : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
   const stuck = plans?.filter(one => one.text === null) ?? [];
   const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
   const overwritesAll = changes.some(one => one.before && one.before.content !== one.after?.content) && plans?.every(one => one.kept.length === 0);
@@ -89,25 +89,25 @@ export function Bring({ names, to, onlyNew = false, onDone, onClose }: Props) {
     <>
       {overwritesAll && (
         <p className="second">
-          {t('All values in {{to}} are replaced. Only keys that may differ, such as the address of a database, would keep theirs.', facts)}{' '}
+          {t('All values in {{to}} are overwritten. To keep a value such as a database address, mark its key as environment-specific.', facts)}{' '}
           <Link className="in-text" to={namespacePath(to)}>
-            {t('Keys that may differ')}
+            {t('Environment-specific keys')}
           </Link>
         </p>
       )}
-      <Keys about={t('These keys may differ, and keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
-      <Keys about={t('These keys may differ, but new configs get the values of {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
+      <Keys about={t('These environment-specific keys keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
+      <Keys about={t('These keys are environment-specific, but new configs get the values from {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
       {stuck.length > 0 && (
         <>
-          <Keys about={t('These configs are left out, since their keys that may differ cannot be kept:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />
+          <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />
           <label className="pick">
             <input type="checkbox" checked={isForced} onChange={event => setIsForced(event.target.checked)} />
-            {t('Publish them all the same, with the values of {{from}}', facts)}
+            {t('Publish anyway, with the values from {{from}}', facts)}
           </label>
         </>
       )}
-      {onlyNew && <Keys about={t('Left as they are') + punct(': ')} keys={query.data!.filter(one => one.target).map(one => nameOf(one.source))} />}
-      {same > 0 && <p className="second">{t('{{count}} configs would not change, and are left out.', { count: same, defaultValue_one: '1 config would not change, and is left out.' })}</p>}
+      {onlyNew && <Keys about={t('Skipped') + punct(': ')} keys={query.data!.filter(one => one.target).map(one => nameOf(one.source))} />}
+      {same > 0 && <p className="second">{t('{{count}} configs are unchanged and will be skipped.', { count: same })}</p>}
       {hasOtherAttributes && (
         <label className="pick">
           <input type="checkbox" checked={withAttributes} onChange={event => setWithAttributes(event.target.checked)} />
@@ -142,8 +142,8 @@ export function Bring({ names, to, onlyNew = false, onDone, onClose }: Props) {
       action={t('Publish to {{place}}', facts)}
       changes={changes}
       asked={withAttributes}
-      reason={t('From {{from}}', facts)}
-      done={changes.length === 1 ? t('{{name}} was published to {{to}}.', facts) : t('{{count}} configs were published to {{place}}.', facts)}
+      reason={t('Promoted from {{from}}', facts)}
+      done={changes.length === 1 ? t('Promoted {{name}} to {{to}}.', facts) : t('Promoted {{count}} configs to {{place}}.', facts)}
       onDone={onDone}
       onConflict={() => query.refetch()}
       onClose={onClose}

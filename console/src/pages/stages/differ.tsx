@@ -46,7 +46,7 @@ export function MayDiffer({ name, stages }: { name: string; stages: string[] }) 
   return (
     <>
       {writable.length > 0 ? (
-        <input type="checkbox" checked={wanted ?? isKept} onChange={event => change(event.target.checked)} aria-label={t('{{key}} may differ', { key: name })} />
+        <input type="checkbox" checked={wanted ?? isKept} onChange={event => change(event.target.checked)} aria-label={t('{{key}} is environment-specific', { key: name })} />
       ) : (
         (keeping.length === 0 || keeping.length === stages.length) && <span className="second">{isKept ? t('yes') : t('no')}</span>
       )}
@@ -71,16 +71,16 @@ export function KeysOfBrowser({ stages }: { stages: string[] }) {
   return (
     <div className="note warn" role="status">
       <p>
-        {t('This browser has keys that may differ. They no longer count until they are saved on the server:')} <code>{keys.join(', ')}</code>
-        {writable.length === 0 && <span className="under">{t('Whoever may write all configs of a namespace can save them on its page.')}</span>}
+        {t('These environment-specific keys are stored only in this browser. They have no effect until they are saved on the server:')} <code>{keys.join(', ')}</code>
+        {writable.length === 0 && <span className="under">{t('A user with write access to all configs of a namespace can save them on the namespace page.')}</span>}
       </p>
       {writable.length > 0 && (
         <button type="button" className="button wraps" onClick={() => void attempt(() => set(keys, true).then(forget))}>
-          {t('Save them for {{names}}', { names: inList(writable.map(place)) })}
+          {t('Save for {{names}}', { names: inList(writable.map(place)) })}
         </button>
       )}
       <button type="button" className="button" onClick={forget}>
-        {t('Forget them')}
+        {t('Discard keys')}
       </button>
     </div>
   );

@@ -47,7 +47,7 @@ export function Inside({ row, stages, from, to, keys, differing, onBring }: Prop
           <div className="row">
             {ways.map(way => (
               <button key={`${way.from} ${way.to}`} type="button" className="button" onClick={() => onBring(way.from, way.to)}>
-                {t('Bring {{from}} to {{to}}…', { from: place(way.from), to: place(way.to) })}
+                {t('Promote {{from}} to {{to}}…', { from: place(way.from), to: place(way.to) })}
               </button>
             ))}
           </div>
@@ -78,9 +78,9 @@ function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
             {from === to ? (
               <Editor key={source?.md5} text={after ?? ''} type={type} label={t('Content of {{name}}', { name: dataId })} />
             ) : after === target?.content ? (
-              <p className="bar second">{t('{{place}} has all of {{from}}, but for the keys that may differ.', facts)}</p>
+              <p className="bar second">{t('{{place}} matches {{from}}, except for environment-specific keys.', facts)}</p>
             ) : (
-              <Difference before={withReturnsMarked(target?.content ?? '')} after={withReturnsMarked(after ?? '')} type={type} labels={[t('{{place}} now', facts), t('{{place}} after publishing from {{from}}', facts)]} />
+              <Difference before={withReturnsMarked(target?.content ?? '')} after={withReturnsMarked(after ?? '')} type={type} labels={[t('{{place}} now', facts), t('{{place}} after promotion from {{from}}', facts)]} />
             )}
           </InView>
         </Suspense>

@@ -60,7 +60,7 @@ export function ByKey({ row, stages, keys, differing }: Props) {
           <thead>
             <tr>
               <th scope="col">{t('Key')}</th>
-              <th scope="col">{t('May differ')}</th>
+              <th scope="col">{t('Environment-specific')}</th>
               {stages.map(id => (
                 <th key={id} scope="col">
                   <NamespaceName id={id} />
@@ -74,7 +74,7 @@ export function ByKey({ row, stages, keys, differing }: Props) {
                 <th scope="row" className="nowrap">
                   <Key name={key} />
                 </th>
-                <td className="nowrap" data-column={t('May differ')}>
+                <td className="nowrap" data-column={t('Environment-specific')}>
                   <MayDiffer name={plainKey(key)} stages={stages} />
                 </td>
                 {values.map((value, at) => (
@@ -89,8 +89,8 @@ export function ByKey({ row, stages, keys, differing }: Props) {
           </tbody>
         </table>
       </div>
-      {differing.length > KEYS_MAX && <p className="second">{t('The first {{shown}} of {{all}} keys are listed.', { shown: KEYS_MAX, all: differing.length })}</p>}
-      <p className="help">{t('A key that may differ in one of two namespaces keeps its value when a text goes from one to the other. This holds for all their configs, and for everybody.')}</p>
+      {differing.length > KEYS_MAX && <p className="second">{t('Showing the first {{shown}} of {{all}} keys.', { shown: KEYS_MAX, all: differing.length })}</p>}
+      <p className="help">{t('A key that is environment-specific in the source or the target keeps its value during promotion. The setting applies to all configs in the namespace and to all users.')}</p>
     </div>
   );
 }

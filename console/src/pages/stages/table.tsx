@@ -39,7 +39,7 @@ export function Table(props: Props) {
             <td style={{ width: 1 }}>
               {bringable.length > 0 && <input type="checkbox" checked={bringable.every(row => chosen.has(nameOf(row)))} onChange={event => onChooseAll(event.target.checked)} aria-label={t('Select all')} />}
             </td>
-            <th scope="col">{t('Name')}</th>
+            <th scope="col">{t('Data ID')}</th>
             {stages.map(id => (
               <th key={id} scope="col">
                 <NamespaceName id={id} />
@@ -98,7 +98,7 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
           return (
             <td key={stages[at]} className="nowrap">
               {cell ? (
-                <Link to={configPath({ ...row, namespaceId: stages[at]! })} className="stage" title={others > 0 ? t('{{count}} others have the same text', { count: others }) : t('No other namespace has this text')}>
+                <Link to={configPath({ ...row, namespaceId: stages[at]! })} className="stage" title={others > 0 ? t('Identical in {{count}} other namespaces', { count: others }) : t('Differs from all other namespaces')}>
                   {differs && <Letter number={texts.indexOf(cell.md5)} />} <Time ms={cell.modifiedMs} />
                 </Link>
               ) : rights.one('r', 'config', stages[at]!, row.groupName, row.dataId) ? (
@@ -117,8 +117,8 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
             </span>
           ))}{' '}
           {open.length > NAMED && t('and {{count}} more', { count: open.length - NAMED })}
-          {differing.length > open.length && <span className="under">{t('{{count}} differ as expected', { count: differing.length - open.length })}</span>}
-          {differs && differing.length === 0 && (keys ? t('only comments or layout') : t('compared as a whole'))}
+          {differing.length > open.length && <span className="under">{t('{{count}} expected differences', { count: differing.length - open.length })}</span>}
+          {differs && differing.length === 0 && (keys ? t('only comments or formatting') : t('compared as plain text'))}
         </td>
       </tr>
       {isShown && (

@@ -26,14 +26,14 @@ export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void 
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['deliveries', hook.number], queryFn: () => get<Delivery[]>(`${HOOKS}/deliveries`, { number: hook.number }), refetchInterval: 5_000, gcTime: 0 });
   const contentOf = ({ changes, troubles }: Delivery): string =>
-    [changes > 0 && t('{{count}} changes', { count: changes }), troubles > 0 && t('{{count}} alarms', { count: troubles })].filter(Boolean).join(punct(', ')) || t('Test');
+    [changes > 0 && t('{{count}} changes', { count: changes }), troubles > 0 && t('{{count}} alarms', { count: troubles })].filter(Boolean).join(punct(', ')) || t('Send test');
   return (
     <Dialog title={t('Deliveries of {{name}}', { name: hook.name || hook.host })} open wide onClose={onClose}>
-      <p className="second">{t('The latest attempts. A node forgets its attempts when it is restarted.')}</p>
-      <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('Nothing was sent yet')} />}>
+      <p className="second">{t('Recent delivery attempts. A node clears this list when it restarts.')}</p>
+      <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No deliveries yet')} />}>
         {found => (
           <table className="flush">
-            <Columns names={[t('When'), t('What'), t('Result'), [t('Duration'), 'n no-phone']]} />
+            <Columns names={[t('Time'), t('Target'), t('Result'), [t('Latency'), 'n no-phone']]} />
             <tbody>
               {found.map((one, at) => (
                 <tr key={at}>
@@ -42,7 +42,7 @@ export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void 
                   </td>
                   <td>{contentOf(one)}</td>
                   <td className={one.isAccepted ? 'second' : 'bad'}>
-                    {one.isAccepted ? t('Accepted') : t('Not accepted')}
+                    {one.isAccepted ? t('Delivered') : t('Failed')}
                     <span className="under">{one.error ? inOwnWords(one.error) : one.status}</span>
                   </td>
                   <td className="n no-phone second">{one.tookMs} ms</td>

@@ -30,7 +30,7 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
   /** `null`: no box is ticked, which the server would take for all kinds. */
   const [kinds, setKinds] = useState<string[] | null>(hook?.kinds ?? []);
   const save = async (form: FormData): Promise<void> => {
-    if (!kinds) throw new Error(t('Choose at least one kind of message.'));
+    if (!kinds) throw new Error(t('Select at least one event type.'));
     const given = (name: string): string | undefined => text(form, name) || undefined;
     const [name, language, on] = [text(form, 'name'), given('language'), form.has('on')];
     const filter = { kinds, namespaceId: text(form, 'namespace'), groupName: text(form, 'group'), dataId: text(form, 'dataId') };
@@ -46,7 +46,7 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
       <Field name={t('Name')}>
         <input name="name" defaultValue={hook?.name} autoFocus />
       </Field>
-      <Field name={t('Address')} help={hook ? t('Leave empty to keep it.') : 'https://…'}>
+      <Field name={t('Address')} help={hook ? t('Leave empty to keep the current value.') : 'https://…'}>
         <input name="url" type="url" required={!hook} className="mono" />
       </Field>
       <Field name={t('Message format')}>
@@ -60,21 +60,21 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
       </Field>
       {/* JSON has no sentences. */}
       {format !== 'plain' && (
-        <Field name={t('Language of the messages')}>
+        <Field name={t('Message language')}>
           <select name="language" defaultValue={hook ? hook.language : i18n.language.slice(0, 2)}>
             <option value="en">English</option>
             <option value="zh">中文</option>
           </select>
         </Field>
       )}
-      <Field name={t('Secret')} help={hook ? t('Leave empty to keep it.') : t('For JSON, one is created if you leave this empty.')}>
+      <Field name={t('Secret')} help={hook ? t('Leave empty to keep the current value.') : t('For the JSON format, leave empty to generate one.')}>
         <input name="secret" className="mono" autoComplete="off" />
       </Field>
       <Kinds chosen={kinds} onChoose={setKinds} />
       <Places hook={hook} />
       <label className="pick">
         <input type="checkbox" name="on" defaultChecked={hook?.isOn ?? true} />
-        {t('Send messages')}
+        {t('Enabled')}
       </label>
     </FormDialog>
   );
@@ -92,7 +92,7 @@ function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds
   };
   return (
     <fieldset className="stack boxes">
-      <legend>{t('What it is told of')}</legend>
+      <legend>{t('Events')}</legend>
       {all.map(kind => (
         <label key={kind} className="pick">
           <input type="checkbox" checked={ticked.includes(kind)} onChange={() => toggle(kind)} />
@@ -112,17 +112,17 @@ function Places({ hook }: { hook: Hook | null }) {
   const isOther = chosen !== '' && !namespaces.some(one => one.namespace === chosen);
   return (
     <>
-      <Field name={t('Only this namespace')} help={t('What concerns the whole cluster, such as nodes and users, is still sent.')}>
+      <Field name={t('Namespace filter')} help={t('Cluster-wide events, such as those for nodes and users, are still sent.')}>
         <select name="namespace" key={namespaces.length} defaultValue={chosen}>
           <option value="">{t('All namespaces')}</option>
           {isOther && <option value={chosen}>{chosen}</option>}
           <NamespaceOptions of={namespaces} />
         </select>
       </Field>
-      <Field name={t('Only configs and services of this group')} help={t('Leave empty for all. * matches any text.')}>
+      <Field name={t('Group filter')} help={t('Leave empty for all. * matches any text.')}>
         <input name="group" className="mono" defaultValue={hook?.groupName} />
       </Field>
-      <Field name={t('Only configs and services that are called')} help={t('Leave empty for all. * matches any text.')}>
+      <Field name={t('Name filter')} help={t('Leave empty for all. * matches any text.')}>
         <input name="dataId" className="mono" defaultValue={hook?.dataId} />
       </Field>
     </>

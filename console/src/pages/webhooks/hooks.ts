@@ -38,9 +38,9 @@ export function useKindNames(): Record<string, string> {
     config: t('Configs'),
     proposal: t('Proposals'),
     administration: t('Users, permissions, namespaces and services'),
-    service: t('Services that lose their last instance'),
-    node: t('Nodes that do not respond'),
-    login: t('Addresses with many wrong passwords'),
-    backup: t('Backups that fail'),
+    service: t('Services that lose all instances'),
+    node: t('Unreachable nodes'),
+    login: t('Repeated failed logins'),
+    backup: t('Failed backups'),
   };
 }

@@ -64,7 +64,7 @@ function useActions() {
     }
     return [...byAddress].map(([ip, working]) => ({
       id: `out ${ip}`,
-      title: t('Take {{address}} out for 30 minutes', { address: ip }),
+      title: t('Take {{address}} offline for 30 minutes', { address: ip }),
       hint: t('{{count}} instances', { count: working.length }),
       act: { what: 'out', working },
     }));
@@ -126,7 +126,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   if (verb === 'out') return [{ name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS_ASKED) }];
   if (text === '') {
     return [
-      { name: t('Opened last'), items: opened.filter(one => pathOfPlace(one) !== (open && pathOfPlace(open))).slice(0, SHOWN).map(ofPlace) },
+      { name: t('Recently opened'), items: opened.filter(one => pathOfPlace(one) !== (open && pathOfPlace(open))).slice(0, SHOWN).map(ofPlace) },
       { name: t('Actions'), items: openConfig.flatMap(actions.back) },
       { name: t('Pages'), items: pages.main.map(ofPage) },
     ];
@@ -151,11 +151,11 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
     { name: t('Namespaces'), items: namespaces.slice(0, SHOWN).map(one => ({ id: `namespace ${one.namespace}`, title: one.namespaceShowName, hint: one.namespace, to: namespacePath(one.namespace) })) },
     { name: t('Proposals'), items: proposals },
-    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${coveredLine(one)}`, to: configPath(one) })) },
+    { name: t('Config content'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${coveredLine(one)}`, to: configPath(one) })) },
     { name: t('Users'), items: finds.users.slice(0, SHOWN).map(one => ({ id: `user ${one}`, title: one, hint: '', to: `/access/effective?user=${encodeURIComponent(one)}` })) },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {
-      name: t('Whole lists'),
+      name: t('Full search'),
       items: [...(rights.any('r', 'config') ? configLists : []), ...(rights.any('r', 'naming') ? serviceLists : [])],
     },
   ];

@@ -13,13 +13,13 @@ export interface KnownPage extends PageLink {
 /** What people may type for a page, in both languages, whichever one the console speaks. */
 const WORDS: Record<string, string> = {
   '/': 'overview home dashboard 概览 首页',
-  '/configs': 'configs configuration import export 配置 导入 导出',
-  '/configs/stages': 'all stages compare namespaces difference environments 环境 对比 比较',
+  '/configs': 'configs configuration import export clone 配置 导入 导出',
+  '/configs/stages': 'all stages compare namespaces promote diff difference environments 环境 对比 比较',
   '/configs/deleted': 'deleted configs restore trash 已删除 恢复 回收站',
   '/services': 'services instances 服务 实例',
   '/machines': 'machines hosts maintenance 机器 主机',
   '/clients': 'clients connections applications sdk 客户端 连接',
-  '/clients/busiest': 'busiest clients requests 客户端 请求',
+  '/clients/busiest': 'top busiest clients requests 客户端 请求',
   '/clients/limits': 'limits clients throttle rate overload 限流 客户端',
   '/proposals': 'proposals approvals approve review waiting 变更申请 审批',
   '/ai': 'ai mcp servers tools 工具',
@@ -55,10 +55,10 @@ export function usePages(): { main: KnownPage[]; all: KnownPage[] } {
   const main = [...entries.flatMap(entry => (entry.tabs ?? [entry]).map(({ to, name }) => ({ to, name, within: name === entry.name ? '' : entry.name }))), { to: '/settings', name: t('Settings'), within: '' }];
   const [configs, ai] = [rights.any('r', 'config'), rights.any('r', 'ai')];
   const further: [isOffered: boolean, to: string, name: string, within: string][] = [
-    [configs, '/configs/stages', t('All stages'), t('Configs')],
+    [configs, '/configs/stages', t('Compare namespaces'), t('Configs')],
     [configs, '/configs/deleted', t('Deleted configs'), t('Configs')],
-    [isAdministrator, '/clients/busiest', t('Busiest'), t('Clients')],
-    [isAdministrator, '/clients/limits', t('Limits'), t('Clients')],
+    [isAdministrator, '/clients/busiest', t('Top clients'), t('Clients')],
+    [isAdministrator, '/clients/limits', t('Rate limits'), t('Clients')],
     [ai, aiListPath('agent'), t('Agents'), 'AI'],
     [ai, aiListPath('prompt'), t('Prompts'), 'AI'],
     [ai, aiListPath('skill'), t('Skills'), 'AI'],
@@ -67,8 +67,8 @@ export function usePages(): { main: KnownPage[]; all: KnownPage[] } {
     [isAdministrator, '/access/roles', t('Roles'), t('Access')],
     [isAdministrator, '/access/tokens', t('API tokens'), t('Access')],
     [isAdministrator, '/access/effective', t('Effective permissions'), t('Access')],
-    [isAdministrator, '/access/refused', t('Logins of applications'), t('Access')],
-    [isAdministrator, '/migration/following', t('Following'), t('Migration')],
+    [isAdministrator, '/access/refused', t('Client authentication'), t('Access')],
+    [isAdministrator, '/migration/following', t('Live sync'), t('Migration')],
   ];
   const own = user === null ? [] : [{ to: '/settings?change=password', name: t('Change your password'), within: t('Settings') }];
   return { main, all: [...own, ...main, ...further.filter(([isOffered]) => isOffered).map(([, to, name, within]) => ({ to, name, within }))] };

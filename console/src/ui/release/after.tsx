@@ -47,29 +47,29 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
   if (data.length > 1) {
     const read = data.filter(one => one.all > 0);
     const facts = { done: read.filter(one => one.have === one.all).length, all: read.length };
-    const counted = t('Configs that have reached all their clients: {{done}} of {{all}}.', facts);
+    const counted = t('{{done}} of {{all}} configs reached all their clients.', facts);
     return (
       read.length > 0 && (
         <>
           <Cells fine={facts.done} out={facts.all - facts.done} label={counted} /> {counted}{' '}
-          {read.some(one => one.apart.count > 0) && t('Some clients keep the text of their variant.')} {targets.length > WATCHED_MAX && t('Only the first {{most}} were looked at.', { most: WATCHED_MAX })}
+          {read.some(one => one.apart.count > 0) && t('Some clients stay on their gray version.')} {targets.length > WATCHED_MAX && t('Only the first {{most}} were checked.', { most: WATCHED_MAX })}
         </>
       )
     );
   }
   const { have, all, late, apart } = data[0]!;
-  if (all === 0) return first.grayName ? t('No connected client gets this variant.') : null;
-  const counted = t('{{current}} of {{all}} clients have it.', { current: have, all });
+  if (all === 0) return first.grayName ? t('No connected client matches this gray release.') : null;
+  const counted = t('{{current}} of {{all}} clients updated.', { current: have, all });
   return (
     <>
       <Cells fine={have} out={all - have} label={counted} /> {counted}{' '}
       {apart.count > 0 && (
         <strong className="warn">
-          {apart.addresses.length > 0 ? t('These clients keep the text of their variant: {{who}}.', { who: some(apart.addresses) }) : t('Some clients keep the text of their variant.')}{' '}
+          {apart.addresses.length > 0 ? t('These clients stay on their gray version: {{who}}.', { who: some(apart.addresses) }) : t('Some clients stay on their gray version.')}{' '}
         </strong>
       )}
-      {late.length > 0 && t('Still with an older text: {{addresses}}.', { addresses: some(late) })}{' '}
-      <Link to={`${configPath(first)}/readers`} className="underline">{t('Who has it')}</Link>
+      {late.length > 0 && t('Outdated: {{addresses}}.', { addresses: some(late) })}{' '}
+      <Link to={`${configPath(first)}/readers`} className="underline">{t('Listeners')}</Link>
     </>
   );
 }
@@ -95,9 +95,9 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
   const isKnown = Boolean(made.changes?.length);
   const told = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
-    const left = [count > 0 && t('{{count}} configs were changed since, and stay as they are.', { count }), changes.some(one => one.action === 'final') && t('A part of it cannot be taken back.')];
-    const trial = trialIn(changes) && t('The trial runs again: its clients have the tried text until you stop it.');
-    return [t('It was taken back.'), trial, ...left].filter(Boolean).join(' ');
+    const left = [count > 0 && t('{{count}} configs were changed later and were not reverted.', { count }), changes.some(one => one.action === 'final') && t('Some changes cannot be reverted.')];
+    const trial = trialIn(changes) && t('The gray release is running again. Its clients stay on the gray version until you stop it.');
+    return [t('Reverted.'), trial, ...left].filter(Boolean).join(' ');
   };
   const send = async (route: Route): Promise<Undone> => {
     try {
@@ -117,7 +117,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
   if (end) return <DeadEnd end={end} made={made.changes ?? []} onClose={onClose} />;
   return (
     <Release
-      title={t('Take this release back?')}
+      title={t('Revert this release?')}
       action={t('Undo')}
       atOnce={!asks}
       changes={made.changes && inverse(made.changes).filter(one => !staying.some(other => isSameText(one, other)))}
@@ -140,12 +140,12 @@ function DeadEnd({ end, made, onClose }: { end: NoWayBack; made: readonly Change
     void refresh();
   };
   return (
-    <Dialog title={t('This release cannot be taken back')} open wide onClose={close}>
+    <Dialog title={t('This release cannot be reverted')} open wide onClose={close}>
       <div className="stack">
         <p className="warn" role="alert">
           {end.message}
         </p>
-        {configs.length > 0 && <p className="second">{t('Nothing was changed. In the history, you can roll back to an earlier text.')}</p>}
+        {configs.length > 0 && <p className="second">{t('Nothing was changed. You can roll back to an earlier version in the history.')}</p>}
         {configs.slice(0, LISTED_MAX).map((one, at) => (
           <Overtaken key={at} name={nameOf(one)} grayName={one.grayName} released={made.find(other => isSameText(one, other))} isShown={at < SHOWN_MAX} onLeave={close} />
         ))}
@@ -173,23 +173,23 @@ function ForVariant({ step, all }: { step: Step; all: Step[] }) {
   const { data } = useQuery({ queryKey: ['rules of variants', name], queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }), gcTime: 0 });
   const grayRule = data?.pageItems.find(row => row.grayName === grayName)?.grayRule;
   const who = grayRule ? variantName({ grayName, grayRule }) : grayName;
-  if (step.action === 'remove') return t('The variant ends: {{who}} will get the text for everyone else.', { who });
+  if (step.action === 'remove') return t('The gray release stops, and {{who}} will return to the stable version.', { who });
   const wasGivenToAll = all.some(one => isSameConfig(one, step) && !one.grayName && one.action === 'change');
   return wasGivenToAll ? (
-    <span className="warn">{t('The variant starts again: {{who}} will stay on the tried text until you stop it. All other clients will get the earlier text.', { who })}</span>
+    <span className="warn">{t('The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.', { who })}</span>
   ) : (
-    t('The variant starts again: {{who}} will get its text.', { who })
+    t('The gray release restarts: {{who}} will get the gray version.', { who })
   );
 }
 
 function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
   const { t } = useTranslation();
-  const actions = { create: t('will be restored'), change: t('will get its earlier text and attributes'), remove: t('will be deleted'), keep: t('was changed since, and stays as it is'), final: t('cannot be taken back') };
+  const actions = { create: t('will be restored'), change: t('will return to its previous content and attributes'), remove: t('will be deleted'), keep: t('was changed later and will not be reverted'), final: t('cannot be reverted') };
   const lineOf = ({ namespaceId, groupName, dataId, grayName, action, isResource }: Step): [name: string, namespaceId: string, what: string] => {
     const kind = isResource ? (groupName === 'skill' ? 'skill' : 'prompt') : AI_GROUPS[groupName];
     if (!kind) return [[groupName, dataId, grayName].filter(Boolean).join(' / '), namespaceId, actions[action]];
     // The configs that store an MCP server or an agent go back together, and make one line.
-    return [`${aiKindName(t, kind)}${isResource ? ` ${dataId}` : ''}`, namespaceId, action === 'keep' || action === 'final' ? actions[action] : t('will be as it was before')];
+    return [`${aiKindName(t, kind)}${isResource ? ` ${dataId}` : ''}`, namespaceId, action === 'keep' || action === 'final' ? actions[action] : t('will return to its previous state')];
   };
   const lines = [...new Map(changes.map(step => [lineOf(step).join(), step]))];
   if (lines.length === 0) return null;

@@ -51,9 +51,9 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     appName: t('Application'),
     configTags: t('Tags'),
     desc: t('Description'),
-    encryptedDataKey: t('Key for decrypting'),
-    grayType: t('Kind of variant'),
-    grayRuleExp: t('Who gets this text'),
+    encryptedDataKey: t('Encrypted data key'),
+    grayType: t('Gray release type'),
+    grayRuleExp: t('Version to edit'),
     grayPriority: t('Priority'),
   };
   const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(value));
@@ -84,7 +84,7 @@ export function Apart({ name, ending = [] }: { name: ConfigName; ending?: (strin
   const who = useVariantName();
   const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => variantsOf(nameOf(name)), gcTime: 0 });
   const staying = data.filter(one => !ending.includes(one.grayName));
-  return staying.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: staying.map(who).join(punct('; ')) })}</p>;
+  return staying.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: staying.map(who).join(punct('; ')) })}</p>;
 }
 
 export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]; mistakes?: (Mistake | null)[] }) {
@@ -98,7 +98,7 @@ export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]
       {left > 0 && (
         <p>
           <button type="button" className="button" onClick={() => setShowsAll(true)}>
-            {t('List {{count}} more', { count: left })}
+            {t('Show {{count}} more', { count: left })}
           </button>
         </p>
       )}
@@ -125,29 +125,29 @@ function One({ change, all, mistake, isShown }: { change: Change; all: readonly 
         <span className="second">
           <NamespaceName id={namespaceId} />{punct(', ')}{revealed(groupName)}
         </span>{' '}
-        {variant && <span className="tag gray">{t('Only for {{who}}', { who: who(variant) })}</span>}
+        {variant && <span className="tag gray">{t('Gray version for {{who}}', { who: who(variant) })}</span>}
       </h3>
-      {!after && <p className={variant ? 'second' : 'bad'}>{variant ? t('This variant will end.') : t('This config will be deleted.')}</p>}
+      {!after && <p className={variant ? 'second' : 'bad'}>{variant ? t('This gray release will be stopped.') : t('This config will be deleted.')}</p>}
       <Attributes changed={changed} />
       {mistake && (
         <p className="bad" role="alert">
-          <MistakeText mistake={mistake} /> {isRefused ? t('{{place}} refuses texts with a syntax error. Correct it first.', { place }) : t('Applications may fail to read it.')}
+          <MistakeText mistake={mistake} /> {isRefused ? t('{{place}} rejects configs with syntax errors. Fix the error first.', { place }) : t('Applications may fail to parse it.')}
         </p>
       )}
       {shows && after && !variant && <Apart name={change} ending={siblings.map(one => one.grayName)} />}
       {isSame ? (
-        <p className="second">{t('The text stays the same.')}</p>
+        <p className="second">{t('The content is unchanged.')}</p>
       ) : !shows ? (
         <p>
           <button type="button" className="button" onClick={() => setShows(true)}>
-            {t('Show the difference')}
+            {t('Show diff')}
           </button>
         </p>
       ) : (
         // The end of a variant beside another change of its config would show the same lines twice.
         (after || !variant || siblings.length === 1) && (
           <Suspense fallback={<div className="editor" />}>
-            <Difference before={withReturnsMarked(before?.content ?? '')} after={withReturnsMarked(after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('Afterwards')]} />
+            <Difference before={withReturnsMarked(before?.content ?? '')} after={withReturnsMarked(after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('After')]} />
           </Suspense>
         )
       )}

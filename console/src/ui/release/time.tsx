@@ -22,8 +22,8 @@ function read({ day, time }: When): number | undefined {
 export function atMsOf(when: When): number | undefined {
   if (!isSet(when)) return undefined;
   const atMs = read(when);
-  if (!atMs) throw new Error(i18next.t('Enter a time with 24 hours, such as 22:30.'));
-  if (atMs <= Date.now()) throw new Error(i18next.t('This time has passed. Choose a later one.'));
+  if (!atMs) throw new Error(i18next.t('Enter a time in 24-hour format, such as 22:30.'));
+  if (atMs <= Date.now()) throw new Error(i18next.t('This time is in the past. Choose a later one.'));
   return atMs;
 }
 
@@ -33,7 +33,7 @@ export function TimeField({ when, onChange }: { when: When; onChange: (when: Whe
   const today = partsOf(openedMs).day;
   const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
   const atMs = read(when);
-  const help = atMs && atMs <= openedMs ? t('This time has passed. Choose a later one.') : atMs ? t('Will be published on {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty to set no time.', { zone: timeZone });
+  const help = atMs && atMs <= openedMs ? t('This time is in the past. Choose a later one.') : atMs ? t('Scheduled for {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty for no schedule.', { zone: timeZone });
   return (
     <Field name={t('Publish at')} help={help}>
       <span className="row release-time">
