@@ -5,6 +5,7 @@ import { HashRouter } from 'react-router';
 import { Refusal } from './api';
 import { App } from './app';
 import './i18n';
+import { keepClicksOnTarget } from './lib/clicks';
 import './lib/theme';
 import './styles/index.css';
 
@@ -18,6 +19,8 @@ const client = new QueryClient({
     },
   },
 });
+
+keepClicksOnTarget();
 
 createRoot(document.getElementById('root')!).render(
   <StrictMode>

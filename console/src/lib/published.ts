@@ -101,6 +101,24 @@ export function spreadOf({ listening, current, onVariant = 0, clients }: Readers
   return { have, all: listening, late: addresses(late), apart: { count, addresses: addresses(others) } };
 }
 
+/** The listeners that are assigned to one version. */
+export interface Audience {
+  count: number;
+  /** Those that have not fetched it yet. */
+  outdated: number;
+  /** False if `count` is a lower bound: the server lists only some clients, and counts all gray versions together. */
+  isExact: boolean;
+}
+
+/** `grayName` is empty for the stable version. `grayCount`: how many gray versions the config has. */
+export function audienceOf({ listening, onVariant = 0, clients }: Readers, grayName: string, grayCount: number): Audience {
+  const own = clients.filter(one => one.variant === grayName);
+  const outdated = own.filter(one => !one.isCurrent).length;
+  if (clients.length >= listening) return { count: own.length, outdated, isExact: true };
+  if (grayName === '') return { count: listening - onVariant, outdated, isExact: true };
+  return { count: grayCount === 1 ? onVariant : own.length, outdated, isExact: grayCount === 1 };
+}
+
 /** Whom a variant would reach, among the clients that listen now. */
 export const reach = (name: ConfigName, kind: string, expression: string): Promise<{ listening: number; reached: number; addresses: string[] }> =>
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });

@@ -75,7 +75,7 @@ function Details({ one }: { one: Process }) {
         <h2>{t('Connections')}</h2>
       </div>
       <table>
-        <Columns names={[t('From'), t('Module'), t('Node'), [t('Last message'), 'no-phone'], [t('Connected since'), 'n']]} />
+        <Columns names={[t('Source address'), t('Module'), t('Node'), [t('Last message'), 'no-phone'], [t('Connected since'), 'n']]} />
         <tbody>
           {one.connections.map(connection => (
             <tr key={connection.client.id}>

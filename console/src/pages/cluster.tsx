@@ -3,13 +3,15 @@ import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Member, get, post, remove } from '../api';
 import { inOwnWords } from '../i18n/server';
-import { bytes, moment, short } from '../lib/format';
+import { bytes, short } from '../lib/format';
+import { isFailed, toleratedFailures, votersOf } from '../lib/nodes';
 import { part } from '../lib/part';
 import { useRefresh, useSession } from '../session';
 import { Columns } from '../ui/columns';
 import { Command } from '../ui/copy';
 import { Loaded, Missing } from '../ui/loaded';
 import { Colons, FormDialog, Head, useFilters } from '../ui/parts';
+import { useReplicaState, useTolerance, useUnreachableSince } from './cluster/health';
 
 const Chart = part(() => import('../ui/chart'), 'Chart');
 
@@ -34,20 +36,24 @@ export function Cluster() {
   const [leader, setLeader] = useState<Member | null>(null);
   const roles: Record<string, string> = { leader: t('Leader'), follower: t('Follower'), candidate: t('Candidate'), learner: t('Learner (catching up)') };
   const space: Record<string, string> = { low: t('disk almost full'), critical: t('disk full: writes are rejected') };
-  const stale: Record<string, string> = {
-    starting: t('Starting: has not caught up with the leader yet.'),
-    lagging: t('Lagging: redirects its clients to other nodes.'),
-    isolated: t('Isolated: has no leader, and its data may be stale.'),
-  };
+  const stateOf = useReplicaState();
+  const sinceOf = useUnreachableSince();
   const all = members.data ?? [];
   const up = all.filter(one => one.isReachable).length;
+  const reachable = up === all.length ? t('All {{count}} nodes are reachable.', { count: all.length }) : t('{{up}} of {{all}} nodes are reachable.', { up, all: all.length });
+  const tolerance = useTolerance(all);
+  const isDegraded = all.some(isFailed);
   const last = Math.max(0, ...all.map(one => one.committed));
   return (
     <>
-      <Head
-        title={t('Cluster')}
-        about={members.data && (up === all.length ? t('All {{count}} nodes are reachable.', { count: all.length }) : t('{{up}} of {{all}} nodes are reachable.', { up, all: all.length }))}
-      />
+      <Head title={t('Cluster')} about={members.data && `${reachable} ${isDegraded ? '' : tolerance}`} />
+      {isDegraded && (
+        <div className={toleratedFailures(votersOf(all)) > 0 ? 'note warn' : 'note bad'} role="status">
+          <p>
+            <strong>{tolerance}</strong>
+          </p>
+        </div>
+      )}
       <Notices members={all} />
       <Loaded query={members}>
         {found => (
@@ -58,17 +64,17 @@ export function Cluster() {
                 {found.map(one => (
                   <tr key={one.id}>
                     <th scope="row">
-                      {one.id}{' '}
-                      <span className="mono second" style={{ fontWeight: 400 }}>
+                      {t('Node {{id}}', { id: one.id })}{' '}
+                      <span className="mono under">
                         <Colons text={one.httpAddress || one.address} />
                         {!one.httpAddress && ' (gRPC)'}
                       </span>
                     </th>
                     <td className={one.isReachable ? 'second' : 'bad'}>
                       {one.isReachable ? (roles[one.role] ?? one.role) : t('not responding')}
-                      {!one.isReachable && <Since member={one} />}
+                      {!one.isReachable && <span className="under">{sinceOf(one)}</span>}
                       {space[one.space] && <span className="warn"> {space[one.space]}</span>}
-                      {one.replicaState && stale[one.replicaState] && <span className="under warn">{stale[one.replicaState]}</span>}
+                      {stateOf(one) && <span className={isFailed(one) ? 'under bad' : 'under warn'}>{stateOf(one)}</span>}
                     </td>
                     <td className="n no-phone">{one.isReachable ? short(last - one.applied) : '–'}</td>
                     <td className="n no-phone">{one.isReachable ? short(one.clients) : '–'}</td>
@@ -138,16 +144,11 @@ export function Cluster() {
   );
 }
 
-function Since({ member }: { member: Member }) {
-  const { t, i18n } = useTranslation();
-  const silence = member.silences?.find(one => one.toMs === null);
-  if (!silence) return null;
-  const time = moment(silence.fromMs, i18n.language);
-  return <span className="under">{silence.mayBeOlder ? t('unreachable since {{time}} or earlier', { time }) : t('unreachable since {{time}}', { time })}</span>;
-}
-
 /** From this part of a limit on, the nodes warn. */
 const LOW_FROM = 0.8;
+
+/** What the server charges for an instance without metadata (docs/operations.md). */
+const INSTANCE_BYTES = 480;
 
 /** How much of each limit the nodes use. */
 function Capacity({ members }: { members: Member[] }) {
@@ -158,7 +159,7 @@ function Capacity({ members }: { members: Member[] }) {
   const limits: [of: string, name: string][] = [
     ['memory', t('Memory')],
     ['connections', t('Connections')],
-    ['registry', t('Registry memory')],
+    ['registry', t('Instances')],
     ['listeners', t('Listeners and subscriptions')],
     ['answers', t('Response cache')],
   ];
@@ -169,6 +170,7 @@ function Capacity({ members }: { members: Member[] }) {
     return (
       <td key={of} className={used > LOW_FROM && of !== 'answers' ? 'n warn' : 'n'}>
         {share ? t('{{percent}} % of {{max}}', { percent: Math.round(used * 100), max: amount(share.max) }) : '–'}
+        {share && of === 'registry' && <span className="under">{t('up to {{number}} instances', { number: short(share.max / INSTANCE_BYTES) })}</span>}
       </td>
     );
   };
@@ -183,7 +185,9 @@ function Capacity({ members }: { members: Member[] }) {
           <tbody>
             {reporting.map(one => (
               <tr key={one.id}>
-                <th scope="row">{one.id}</th>
+                <th scope="row" className="nowrap">
+                  {t('Node {{id}}', { id: one.id })}
+                </th>
                 {limits.map(([of]) => cell(one, of))}
               </tr>
             ))}
@@ -194,15 +198,12 @@ function Capacity({ members }: { members: Member[] }) {
   );
 }
 
-/** How many more of these nodes may fail before they stop taking writes. Below 0, they have no majority. */
-const spare = (nodes: Member[]): number => Math.floor((nodes.length - 1) / 2) - nodes.filter(one => !one.isReachable).length;
-
 function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
   const { t } = useTranslation();
   const session = useSession();
-  const voters = all.filter(one => one.role !== 'learner');
-  const [before, after] = [spare(voters), spare(voters.filter(one => one.id !== removed.id))];
-  if (after < 0 && voters.some(one => !one.isReachable)) return <p className="bad">{t('This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.')}</p>;
+  const voters = votersOf(all);
+  const [before, after] = [toleratedFailures(voters), toleratedFailures(voters.filter(one => one.id !== removed.id))];
+  if (after < 0 && voters.some(isFailed)) return <p className="bad">{t('This node cannot be removed now because the remaining nodes would have no quorum. Start or remove the unreachable nodes first.')}</p>;
   return (
     <ul className="stack bullets">
       <li>{t('The node stops and cannot rejoin with its data directory.')}</li>
@@ -247,7 +248,7 @@ export function Trends() {
     queryFn: () => get<OfNode[]>('v3/console/rnacos/trends', { range }),
     refetchInterval: 10_000,
   });
-  const charts = useMemo(() => chart(query.data ?? [], range), [query.data, range]);
+  const charts = useMemo(() => chart(query.data ?? [], range, id => t('Node {{id}}', { id })), [query.data, range, t]);
   const titles: [Measure, string, ((value: number) => string)?][] = [
     ['http', t('HTTP requests per second')],
     ['grpc', t('gRPC requests per second')],
@@ -290,14 +291,14 @@ export function Trends() {
 }
 
 /** Points of all nodes on one axis; their clocks and moments differ by some seconds. */
-function chart(nodes: OfNode[], range: string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
+function chart(nodes: OfNode[], range: string, nameOf: (node: number) => string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
   const step = range === 'day' ? 300 : 10;
   const place = (point: Point): number => Math.round(point.atMs / 1000 / step) * step;
   const times = [...new Set(nodes.flatMap(one => (one.points ?? []).map(place)))].sort((one, other) => one - other);
   const of = (measure: Measure) =>
     nodes.map(one => {
       const known = new Map((one.points ?? []).map(point => [place(point), point[measure]]));
-      return { name: String(one.node), values: times.map(at => known.get(at) ?? null) };
+      return { name: nameOf(one.node), values: times.map(at => known.get(at) ?? null) };
     });
   const measures: Measure[] = ['http', 'grpc', 'pushes', 'changes', 'cpu', 'clients', 'memory'];
   return { times, series: Object.fromEntries(measures.map(measure => [measure, of(measure)])) as Record<Measure, ReturnType<typeof of>> };

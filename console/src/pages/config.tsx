@@ -8,7 +8,7 @@ import { configPath } from '../lib/paths';
 import type { ConfigRights } from '../lib/published';
 import { changeOf } from '../lib/release';
 import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceName, useNamespaceName } from '../ui/namespace';
+import { NamespaceName, UnknownNamespace, useNamespaceName } from '../ui/namespace';
 import { Head, Tabs, Time } from '../ui/parts';
 import { Release } from '../ui/release';
 import { Content } from './config/content';
@@ -62,6 +62,7 @@ export function ConfigPage() {
           { to: `${path}/details`, name: t('Details') },
         ]}
       />
+      <UnknownNamespace id={namespaceId} pathIn={other => configPath({ ...name, namespaceId: other })} />
       <OpenProposals name={name} />
       <Loaded query={query}>
         {published => {

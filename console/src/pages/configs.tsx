@@ -3,7 +3,7 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link, useNavigate } from 'react-router';
+import { Link, Navigate, NavigationType, useLocation, useNavigate, useNavigationType } from 'react-router';
 import { type ConfigHit, type Page, get } from '../api';
 import { AI_GROUPS } from '../lib/ai';
 import { TYPES } from '../lib/checker';
@@ -11,7 +11,7 @@ import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import type { Kind } from '../lib/rights';
 import { coveredLine } from '../lib/secrets';
-import { useReadable, useRights } from '../session';
+import { useNamespaces, useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
@@ -26,14 +26,22 @@ const SIZE = 50;
 
 export { configPath };
 
-export function NamespaceFilter({ kind }: { kind?: Kind }) {
+export function NamespaceFilter({ kind, onChoose }: { kind?: Kind; onChoose?: (id: string) => void }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const namespaces = useReadable(kind);
+  const nameOf = useNamespaceName();
+  const chosen = filter('namespaceId');
+  const choose = (namespaceId: string): void => {
+    onChoose?.(namespaceId);
+    setFilters({ namespaceId });
+  };
   return (
-    <select aria-label={t('Namespace')} value={filter('namespaceId')} onChange={event => setFilters({ namespaceId: event.target.value })}>
+    <select aria-label={t('Namespace')} value={chosen} onChange={event => choose(event.target.value)}>
       <option value="">{t('All namespaces')}</option>
       <NamespaceOptions of={namespaces} />
+      {/* Without it, a list that a link has filtered would claim to show all namespaces. */}
+      {chosen !== '' && !namespaces.some(one => one.namespace === chosen) && <option value={chosen}>{nameOf(chosen)}</option>}
     </select>
   );
 }
@@ -55,13 +63,40 @@ const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked t
 
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
+/** Opens with the namespace that was last selected here, unless the link has filters of its own. */
 export function Configs() {
+  const { search } = useLocation();
+  // Filters replace the address. Clearing the last one must not bring the namespace back.
+  const isOpened = useNavigationType() !== NavigationType.Replace && search === '';
+  const [last, remember] = useLastNamespace();
+  const { isPending } = useNamespaces();
+  const isReadable = useReadable('config').some(one => one.namespace === last);
+  if (isOpened && last !== '' && isPending) return null;
+  if (isOpened && isReadable) return <Navigate to={`?namespaceId=${encodeURIComponent(last)}`} replace />;
+  return <ConfigList onNamespace={remember} />;
+}
+
+function useLastNamespace(): [string, (id: string) => void] {
+  const { cluster, user } = useSession();
+  const key = `namespace:${cluster}:${user ?? ''}`;
+  const remember = (id: string): void => {
+    try {
+      localStorage.setItem(key, id);
+    } catch {
+      // The storage is full: the list opens with all namespaces next time.
+    }
+  };
+  return [localStorage.getItem(key) ?? '', remember];
+}
+
+function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const [asked, setAsked] = useState<Asked>(null);
   const attempt = useAttempt();
   const rights = useRights();
   const namespaces = useReadable('config');
+  const place = useNamespaceName();
   const canCreate = rights.any('w', 'config');
   const canImport = namespaces.some(one => rights.all('w', 'config', one.namespace));
   const params = {
@@ -97,6 +132,10 @@ export function Configs() {
     // Like that of a namespace, an export of everything has the configs of AI entries.
     const { totalCount } = await get<Page<ConfigHit>>('v3/console/rnacos/configs', { pageNo: 1, pageSize: 1 });
     return exportConfigs(await allFound({}, totalCount));
+  };
+  const clearFilters = (): void => {
+    onNamespace('');
+    setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' });
   };
   const sort = (order: string, name: string) => (
     <button type="button" onClick={() => setFilters({ order })}>
@@ -138,7 +177,7 @@ export function Configs() {
         <div className="search">
           <SearchField name="content" label={t('Search content')} />
         </div>
-        <NamespaceFilter kind="config" />
+        <NamespaceFilter kind="config" onChoose={onNamespace} />
         <select aria-label={t('Type')} value={filter('type')} onChange={event => setFilters({ type: event.target.value })}>
           <option value="">{t('All types')}</option>
           {TYPES.map(type => (
@@ -167,10 +206,15 @@ export function Configs() {
           found.totalCount === 0 && (
             <Empty
               title={isFiltered ? t('No matching configs') : t('No configs yet')}
-              about={isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import a zip file from Nacos.')}
+              about={params.namespaceId ? t('Only the namespace {{name}} was searched.', { name: place(params.namespaceId) }) : isFiltered || !canCreate ? t('The search covers all configs that you can read.') : t('Create one, or import a zip file from Nacos.')}
             >
+              {params.namespaceId && filters.length > 1 && (
+                <button type="button" className="button main" onClick={() => setFilters({ namespaceId: '' })}>
+                  {t('Search all namespaces')}
+                </button>
+              )}
               {isFiltered ? (
-                <button type="button" className="button" onClick={() => setFilters({ name: '', content: '', group: '', tag: '', type: '', namespaceId: '' })}>
+                <button type="button" className="button" onClick={clearFilters}>
                   {t('Clear filters')}
                 </button>
               ) : (
@@ -241,8 +285,8 @@ export function Configs() {
                           <NamespaceName id={hit.namespaceId} />{punct(', ')}{hit.groupName}
                         </span>
                       </th>
-                      <td className="no-phone nowrap">
-                        <button type="button" className="button" onClick={() => setFilters({ group: hit.groupName })}>
+                      <td className="no-phone nowrap second">
+                        <button type="button" title={t('Filter by this group')} onClick={() => setFilters({ group: hit.groupName })}>
                           {hit.groupName}
                         </button>
                       </td>

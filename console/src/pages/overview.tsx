@@ -1,24 +1,26 @@
-// The first page: what needs somebody now, the worst first; then what has changed last.
+// The first page: current problems, the worst first, and then recent changes.
 
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigHit, type Member, type Page, Refusal, type ServiceHit, get } from '../api';
+import { type AuditRow, type ConfigHit, type Page, Refusal, get } from '../api';
 import { ACTIVITY } from '../lib/happened';
-import { configPath, servicePath } from '../lib/paths';
-import { inList, punct } from '../lib/punctuation';
+import { hasProblem } from '../lib/nodes';
+import { configPath } from '../lib/paths';
+import { punct } from '../lib/punctuation';
 import { useRights, useSession } from '../session';
 import { Acts } from '../ui/acts';
 import { Empty, Loaded, Missing } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Head, Time } from '../ui/parts';
 import { Notices, useMembers } from './cluster';
-import { JustBefore } from './overview/before';
 import { Connect, useIsUnused } from './overview/connect';
 import { Hour } from './overview/hour';
-import { type Found, LostServices } from './overview/lost';
+import type { Found } from './overview/lost';
+import { NodeProblems } from './overview/nodes';
 import { FailingWebhooks, WaitingProposals } from './overview/notices';
 import { TakenOut } from './overview/out';
+import { LostServices, UnhealthyServices } from './overview/services';
 import { isFailing, useHooks } from './webhooks/hooks';
 
 /** Code of Nacos for a node that cannot do its work. */
@@ -36,31 +38,8 @@ function useReadiness() {
   return { isReady: isSuccess, reason: refusal?.message ?? '', lacksLeader: !!refusal?.said.startsWith('no leader') };
 }
 
-/** So many services are asked for; those with problems come first. */
+/** Services with problems come first, and only the first few get a card. */
 const TROUBLED_MAX = 20;
-
-/** Somebody has taken all instances out, so nothing has failed. */
-const isOut = (one: ServiceHit): boolean => one.instances > 0 && one.out === one.instances;
-
-const isDown = (one: ServiceHit): boolean => one.healthy === 0 && one.instances > 0 && !isOut(one);
-
-/** What is said first about the services: the worst of them. */
-function useWorst({ pageItems = [], troubled = 0, lost = [], lostCount = lost.length }: Partial<Found>): string {
-  const { t } = useTranslation();
-  const down = pageItems.filter(isDown);
-  const out = pageItems.filter(isOut);
-  const failing = troubled - out.length;
-  const first = pageItems.find(one => !isOut(one));
-  if (down.length === 1) return t('{{name}} has no healthy instances', { name: down[0]!.name });
-  if (down.length === TROUBLED_MAX) return t('{{count}} or more services have no healthy instances', { count: down.length });
-  if (down.length > 1) return t('{{count}} services have no healthy instances', { count: down.length });
-  if (lostCount === 1) return t('{{name}} lost all instances', { name: lost[0]!.name });
-  if (lostCount > 1) return t('{{count}} services lost all instances', { count: lostCount });
-  if (failing === 1 && first) return t('{{name}} has unhealthy instances', { name: first.name });
-  if (failing > 1) return t('{{count}} services have unhealthy instances', { count: failing });
-  if (out.length > 1) return t('All instances of {{count}} services are offline', { count: out.length });
-  return out.length === 1 ? t('All instances of {{name}} are offline', { name: out[0]!.name }) : '';
-}
 
 export function Overview() {
   const { t } = useTranslation();
@@ -84,55 +63,53 @@ export function Overview() {
   const hooks = useHooks(30_000, session.isAdministrator);
   const { isReady, reason, lacksLeader } = useReadiness();
   const found: Partial<Found> = services.data ?? {};
-  const troubled = found.pageItems?.slice(0, found.troubled ?? 0) ?? [];
-  const { lost = [], lostCount = lost.length, out = 0 } = found;
-  const worst = useWorst(found);
+  const { lost = [], lostCount = lost.length, troubled: troubledCount = 0, out = 0 } = found;
+  const troubled = found.pageItems?.slice(0, troubledCount) ?? [];
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const members = useMembers(session.isAdministrator);
-  const isFine = (services.data || !seesServices) && isReady && !members.data?.some(one => !one.isReachable || one.space !== 'ample' || isStale(one));
+  const nodes = (!members.error && members.data) || [];
+  const problems = nodes.filter(hasProblem).length + lostCount + troubledCount;
+  const isKnown = (services.data || !seesServices) && isReady && !members.error;
   // Only administrators know more than the state of the services.
-  const isRestWell = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
-  const fine = !isFine ? t('Overview') : isRestWell ? t('All systems healthy') : isEmpty || !seesServices ? t('Overview') : t('All services are healthy');
-  const title = lacksLeader ? t('No leader: writes are rejected') : reason ? t('Node {{node}} is not ready', { node: session.node }) : worst || fine;
+  const isRestHealthy = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
+  const headline = (): string => {
+    if (lacksLeader) return t('No leader: writes are rejected');
+    if (reason) return t('Node {{node}} is not ready', { node: session.node });
+    if (problems > 0) return t('{{count}} problems need attention', { count: problems });
+    if (!isKnown) return t('Overview');
+    if (isEmpty) return t('Welcome to rnacos');
+    if (isRestHealthy) return t('All systems healthy');
+    return seesServices ? t('All services are healthy') : t('Overview');
+  };
   const counts = [
     services.data && t('{{count}} services', { count: services.data.totalCount }),
     configs.data && t('{{count}} configs', { count: configs.data.totalCount }),
   ].filter(Boolean);
-  const only = found.troubled === 1 && lostCount === 0 ? troubled[0] : undefined;
-  const place = only && (
-    <>
-      <NamespaceName id={only.namespaceId} />{punct(', ')}{only.groupName}
-    </>
-  );
   const totals = session.permissions && counts.length > 0 ? t('Visible to you: {{counts}}', { counts: counts.join(punct(', ')) }) : counts.join(punct(', '));
-  const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || place || totals;
+  const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || totals;
   if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return <NoRights />;
   return (
     <>
-      <Head title={title} about={about}>
-        {troubled.length > 0 && !reason && (
-          <Link className="button main" to={only ? servicePath(only.namespaceId, only.groupName, only.name) : '/services?state=troubled'}>
-            {only ? t('Open service') : t('Open services')}
-          </Link>
-        )}
-      </Head>
-      {session.isAdministrator && <FailingNodes />}
-      <LostServices lost={lost} count={lostCount} />
-      {!only && <Troubled services={troubled} />}
-      <JustBefore failing={only} lost={lost} />
+      <Head title={headline()} about={about} />
+      <div className="problems" aria-live="polite">
+        <NodeProblems members={nodes} />
+        <LostServices lost={lost} count={lostCount} />
+        <UnhealthyServices services={troubled} count={troubledCount} />
+      </div>
+      {session.isAdministrator && <Missing query={members}>{t('Node status is unavailable.')}</Missing>}
       <Missing query={services}>{t('Service status is unavailable.')}</Missing>
       {session.isAdministrator && (
         <>
           <FailingWebhooks query={hooks} />
-          <NoticesOfNodes />
+          <Notices members={nodes} />
           {!session.loginsRequired && <Open />}
         </>
       )}
       <WaitingProposals />
       {out > 0 && <TakenOut count={out} />}
       <Shortcuts />
-      {isUnused && <Connect isEmpty={isEmpty} onHide={hideConnect} />}
+      {isUnused && <Connect config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}
       {!(isEmpty && isUnused) && (
         <>
           {session.isAdministrator && <Hour />}
@@ -185,25 +162,6 @@ function NoRights() {
   );
 }
 
-function Troubled({ services }: { services: ServiceHit[] }) {
-  const { t } = useTranslation();
-  if (services.length === 0) return null;
-  return (
-    <ul className="names">
-      {services.map(one => (
-        <li key={`${one.namespaceId}/${one.groupName}/${one.name}`}>
-          <span className="grow">
-            <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>
-            <span className="under">
-              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct(', ')}{t('{{healthy}} of {{all}} instances available', { healthy: one.healthy, all: one.instances })}
-            </span>
-          </span>
-        </li>
-      ))}
-    </ul>
-  );
-}
-
 /** For configs whose changes have no rows in the audit log. */
 function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
   const { t } = useTranslation();
@@ -212,7 +170,7 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
       <div className="section">
         <h2>{t('Recent changes')}</h2>
         <div className="row">
-          <Link to="/configs">{t('All configs')}</Link>
+          <Link to="/configs?namespaceId=">{t('All configs')}</Link>
         </div>
       </div>
       <Loaded query={configs} empty={found => found.totalCount === 0 && <Empty title={t('No configs yet')} about={t('Create one, or import a zip file from Nacos.')} />}>
@@ -239,32 +197,6 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
         )}
       </Loaded>
     </>
-  );
-}
-
-const NoticesOfNodes = () => <Notices members={useMembers().data ?? []} />;
-
-const isStale = (member: Member) => member.replicaState === 'lagging' || member.replicaState === 'isolated';
-
-function FailingNodes() {
-  const { t } = useTranslation();
-  const members = useMembers();
-  const silent = members.data?.filter(one => !one.isReachable) ?? [];
-  const full = members.data?.filter(one => one.isReachable && one.space !== 'ample') ?? [];
-  const stale = members.data?.filter(isStale) ?? [];
-  if (members.error) return <Missing query={members}>{t('Node status is unavailable.')}</Missing>;
-  if (silent.length === 0 && full.length === 0 && stale.length === 0) return null;
-  return (
-    <div className="note bad" role="alert">
-      <p>
-        {silent.length > 0 && <strong>{t('Nodes {{nodes}} are not responding.', { count: silent.length, nodes: inList(silent.map(one => one.id)) })} </strong>}
-        {stale.length > 0 && <strong>{t('Nodes {{nodes}} may have stale data.', { count: stale.length, nodes: inList(stale.map(one => one.id)) })} </strong>}
-        {full.length > 0 && <strong>{t('The disks of nodes {{nodes}} are almost full.', { count: full.length, nodes: inList(full.map(one => one.id)) })}</strong>}
-      </p>
-      <Link className="button" to="/cluster">
-        {t('Open cluster')}
-      </Link>
-    </div>
   );
 }
 

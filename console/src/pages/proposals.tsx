@@ -69,7 +69,7 @@ function Table({ all }: { all: Proposal[] }) {
     <>
       <table>
         <caption className="hidden">{t('Proposals')}</caption>
-        <Columns names={[t('Target'), [t('Namespace'), 'no-phone'], t('Status'), [t('User'), 'no-phone']]} />
+        <Columns names={[t('Proposal'), [t('Namespace'), 'no-phone'], t('Status'), [t('Author'), 'no-phone']]} />
         <tbody>
           {all.slice(from, from + SIZE).map(one => (
             <Row key={one.id} one={one} />

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import { type Instance, type Page, Refusal, get } from '../api';
+import { type Instance, type Page, Refusal, type ServiceHit, get } from '../api';
 import { withPort } from '../lib/address';
 import { type ServiceName, change, enable, idOf, named } from '../lib/instances';
 import { useRefresh, useRights } from '../session';
@@ -11,7 +11,7 @@ import { Columns } from '../ui/columns';
 import { CoveredValue } from '../ui/covered';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters } from '../ui/parts';
-import { NamespaceName } from '../ui/namespace';
+import { NamespaceName, UnknownNamespace } from '../ui/namespace';
 import { State } from '../ui/state';
 import { TimeOut, secondsOf } from '../ui/timeout';
 import { Noticed, WhoCalls } from './service/callers';
@@ -69,6 +69,7 @@ export function ServicePage() {
           { to: `${path}/settings`, name: t('Settings') },
         ]}
       />
+      <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
       {sinceMs !== undefined && <Cause service={service} sinceMs={sinceMs} />}
       {instances.data?.totalCount === 0 && <WhenLost service={service} />}
       {tab === 'callers' && <WhoCalls service={service} instances={all} />}
@@ -82,6 +83,12 @@ export function ServicePage() {
       )}
     </>
   );
+}
+
+function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, enabled: boolean): boolean {
+  const params = { namespaceId, name: serviceName, pageNo: 1, pageSize: 200 };
+  const { data } = useQuery({ queryKey: ['services', params], queryFn: () => get<Page<ServiceHit>>('v3/console/rnacos/services', params), enabled, retry: false });
+  return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
 }
 
 function Instances({ service, all }: { service: ServiceName; all: Instance[] }) {
@@ -105,6 +112,9 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   // By their ids: the list is read again while the dialog is open.
   const taken = new Set(taking?.map(id));
   const staying = all.filter(one => takesTraffic(one) && !taken.has(id(one))).length;
+  // Below the protection threshold, callers get unhealthy instances too.
+  const isProtected = useIsProtected(service, taking !== null);
+  const isIdle = !all.some(one => taken.has(id(one)) && takesTraffic(isProtected ? { ...one, healthy: true } : one));
   const selected = all.filter(one => chosen.has(id(one)));
   const toggle = (one: Instance): void => {
     const now = new Set(chosen);
@@ -208,14 +218,20 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             <code>{named(taking.map(one => withPort(one)))}</code>
           </p>
           <TimeOut />
-          <p>
-            {staying === 0 ? (
-              <strong className="bad">{t('No instances will remain. Callers of this service will get an empty list.')}</strong>
-            ) : (
-              t('{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.', { count: staying })
-            )}
-          </p>
-          <Noticed service={service} />
+          {isIdle ? (
+            <p>{t('These instances receive no traffic.', { count: taking.length })}</p>
+          ) : (
+            <>
+              <p>
+                {staying === 0 ? (
+                  <strong className="bad">{t('No instances will remain. Callers of this service will get an empty list.')}</strong>
+                ) : (
+                  t('{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.', { count: staying })
+                )}
+              </p>
+              <Noticed service={service} isCutOff={staying === 0} />
+            </>
+          )}
         </FormDialog>
       )}
     </>

@@ -262,8 +262,8 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
     const { doc } = edited.state;
     const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? covers : coversOf(older, doc, type);
     const kind = isShown ? null : type;
-    cover(edited, ofNewer, kind, { note: older.length > 0 ? t('value changed') : t('added'), staysOpen });
-    if (made instanceof MergeView) cover(made.a, ofOlder, kind, { note: doc.length > 0 ? t('value changed') : '' });
+    cover(edited, ofNewer, kind, { note: t('value changed'), unpairedNote: t('added'), staysOpen });
+    if (made instanceof MergeView) cover(made.a, ofOlder, kind, { note: t('value changed'), unpairedNote: doc.length > 0 ? t('removed') : '' });
     else {
       const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
       if (!now.eq(wanted)) made.dispatch({ effects: originalDocChangeEffect(made.state, ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length)) });
@@ -301,7 +301,7 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
   const coverAnew = useEffectEvent(() => void coverAll(false));
   useEffect(() => coverAnew(), [compared, isShown, type, canChange, t]);
   const sides = typed?.of === compared ? typed.covers : compared.covers;
-  const changed = Math.max(...sides.map(side => side.filter(one => one.isChanged).length));
+  const changed = Math.max(...sides.map(side => side.filter(one => one.isChanged && !one.isUnpaired).length));
   return (
     <>
       {[...compared.covers, ...sides].some(side => side.length > 0) && (

@@ -20,7 +20,7 @@ export function ProposalState({ proposal }: { proposal: Proposal }) {
   const { phase, isOutdated, isApproved, error, given, needed, schedule } = proposal;
   const stateOf = (): [text: string, tone: string] => {
     if (phase === 'published') return [t('Published'), 'is-good'];
-    if (isHurried(proposal)) return [t('Emergency publish'), 'is-good'];
+    if (isHurried(proposal)) return [t('Published without approval'), 'is-good'];
     if (phase === 'rejected') return [t('Rejected'), 'is-bad'];
     if (phase === 'withdrawn') return [t('Withdrawn'), ''];
     if (isOutdated) return [t('Outdated'), 'is-bad'];

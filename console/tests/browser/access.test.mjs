@@ -1,7 +1,7 @@
 // Users, what they may do, tokens, and whether applications need a login.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, go, login, openPage, setUp, shoot, visit } from './server.mjs';
+import { PASSWORD, confirm, go, isAccessible, login, openPage, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -19,7 +19,8 @@ test('rights are given, looked at, and obeyed', async () => {
   const { page, wrong } = await visit(at, 'access');
   await page.getByRole('button', { name: 'New user' }).click();
   await page.getByRole('dialog').getByLabel('Username').fill('ann');
-  await page.getByLabel('Password').fill(PASSWORD);
+  await page.getByRole('textbox', { name: 'Password' }).fill(PASSWORD);
+  await page.getByLabel('Later').check();
   await confirm(page, 'Create');
   await page.getByText('ann', { exact: true }).waitFor();
   await page.getByRole('link', { name: 'Roles' }).click();
@@ -30,6 +31,8 @@ test('rights are given, looked at, and obeyed', async () => {
   await confirm(page, 'Assign');
   await page.getByText('readers').waitFor();
   await page.getByRole('row', { name: /^readers/ }).getByRole('button', { name: 'Add a permission…' }).click();
+  assert.equal(await dialog.getByLabel('Namespace').inputValue(), '', 'no namespace is preselected');
+  await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('g');
   await confirm(page, 'Add permission');
   await page.getByText('*:g:*').waitFor();
@@ -123,14 +126,12 @@ test('people change their own password, and stay logged in', async () => {
 });
 
 test('a token is made, works, and is ended', async () => {
-  await at.server.ask('POST', '/v3/auth/user', { username: 'ci', password: PASSWORD });
-  await at.server.ask('POST', '/v3/auth/role', { username: 'ci', role: 'builds' });
-  await at.server.ask('POST', '/v3/auth/permission', { role: 'builds', resource: 'public:*:*', action: 'rw' });
   const { page, wrong } = await visit(at, 'access/tokens');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New token' }).click();
-  await dialog.getByLabel(/^Name/).fill('jenkins');
-  await dialog.getByLabel(/^Role/).fill('builds');
+  await dialog.getByRole('textbox', { name: /^Name/ }).fill('jenkins');
+  await dialog.getByLabel(/^Namespace/).selectOption('public');
+  await dialog.getByLabel('Access level').selectOption('rw');
   await dialog.getByLabel('Valid for (days)').fill('7');
   await dialog.getByRole('button', { name: 'Create token' }).click();
   const token = await page.getByRole('dialog', { name: 'Copy the token now' }).locator('code').innerText();
@@ -140,6 +141,8 @@ test('a token is made, works, and is ended', async () => {
   await confirm(page, 'Done');
   const asked = async () => (await at.server.call('GET', '/v3/console/cs/config/list', { pageNo: 1, pageSize: 1, namespaceId: 'public' }, { accessToken: token })).status;
   assert.equal(await asked(), 200);
+  assert.deepEqual(await listed('permission', 'role', 'resource', 'action'), ['public-write public:*:* rw']);
+  assert.ok(!(await listed('role', 'role')).includes('public-write'), 'the administrator does not keep the role');
   await page.getByRole('row').filter({ hasText: 'jenkins' }).getByRole('button', { name: 'Revoke…' }).click();
   await confirm(page, 'Revoke');
   await page.getByText('No tokens yet').waitFor();
@@ -192,6 +195,7 @@ test('a role is created by its first permission, for a user', async () => {
   await page.getByRole('button', { name: 'Add a permission', exact: true }).click();
   await dialog.getByLabel(/^Role/).fill('painters');
   await dialog.getByLabel(/^First member of this role/).and(page.locator(':required')).fill('dora');
+  await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('no group of AI');
   await dialog.getByLabel('Resource type').selectOption('ai');
   await shoot(page, 'new-role');
@@ -199,13 +203,36 @@ test('a role is created by its first permission, for a user', async () => {
   await page.getByRole('row').filter({ hasText: 'painters' }).waitFor();
   assert.ok((await listed('role', 'role', 'username')).includes('painters dora'));
   assert.ok((await listed('permission', 'role', 'resource')).includes('painters *:*:ai/*'));
-  // A new user gets a role where the list shows that there is none.
   await go(page, 'access?username=emil');
-  await page.getByRole('button', { name: 'Assign a role…' }).click();
+  await page.getByRole('button', { name: 'Grant access…' }).click();
+  await dialog.getByLabel('By role').check();
   await dialog.getByLabel(/^Role/).fill('painters');
   await shoot(page, 'first-role');
-  await confirm(page, 'Assign');
+  await confirm(page, 'Grant access');
   await page.getByRole('row').filter({ hasText: 'emil' }).getByText('painters').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a colleague gets read access to one namespace in one dialog', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
+  // A role with the obvious name, which allows more.
+  await at.server.ask('POST', '/v3/auth/role', { role: 'prod-read', username: 'nacos' });
+  await at.server.ask('POST', '/v3/auth/permission', { role: 'prod-read', resource: '*:*:*', action: 'rw' });
+  await at.server.ask('POST', '/v3/auth/user', { username: 'gus', password: PASSWORD });
+  const { page, wrong } = await visit(at, 'access');
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'New user' }).click();
+  await dialog.getByLabel('Username').fill('fay');
+  await dialog.getByRole('textbox', { name: 'Password' }).fill(PASSWORD);
+  await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
+  await isAccessible(page);
+  await shoot(page, 'new-user');
+  await confirm(page, 'Create');
+  await page.getByRole('row', { name: /^gus/ }).getByRole('button', { name: 'Grant access…' }).click();
+  await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
+  await confirm(page, 'Grant access');
+  assert.deepEqual((await listed('role', 'username', 'role')).filter(one => /^(fay|gus) /.test(one)).sort(), ['fay prod-read-2', 'gus prod-read-2']);
+  assert.deepEqual((await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')), ['prod-read-2 prod:*:* r']);
   assert.deepEqual(wrong, []);
 });
 

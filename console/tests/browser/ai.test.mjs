@@ -330,6 +330,24 @@ test('a new skill keeps the version in its files, is switched off and on, and co
   assert.deepEqual(wrong, []);
 });
 
+releasing('an MCP server is published from its URL', async () => {
+  const { page, wrong } = await visit(at, 'ai/mcp');
+  const dialog = page.getByRole('dialog');
+  await button(page, 'New MCP server').click();
+  await dialog.getByLabel('Name', { exact: true }).fill('tickets');
+  await dialog.getByLabel('URL').fill('ftp://127.0.0.1/mcp');
+  await button(page, 'Continue').click();
+  await sees(dialog, 'Enter an http or https URL');
+  await dialog.getByLabel('URL').fill('https://127.0.0.1:8443/api/mcp');
+  await isAccessible(page);
+  await button(page, 'Continue').click();
+  await release(page, 'Publish 1.0.0', { isOwn: true });
+  await page.getByText('https://127.0.0.1:8443/api/mcp').waitFor();
+  const { version, protocol } = await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'tickets' });
+  assert.deepEqual([version, protocol], ['1.0.0', 'mcp-streamable']);
+  assert.deepEqual(wrong, []);
+});
+
 test('the draft of an MCP server is published, labelled, and taken offline at a later time', async () => {
   await putServer('maps', '1.0.0', [FORECAST], { createDraft: true });
   const { page, wrong } = await visit(at, 'ai/mcp/public/maps');
@@ -344,7 +362,7 @@ test('the draft of an MCP server is published, labelled, and taken offline at a 
   await button(page, 'Take 1.0.0 offline…').click();
   await sees(page.getByRole('dialog'), 'No version will be online,');
   await button(page, 'Propose or schedule…').click();
-  await page.getByLabel('Scheduled time').first().fill(new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10));
+  await page.getByLabel('Publish at').first().fill(new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10));
   await page.getByLabel('Publish at: time').fill('0930');
   await release(page, 'Schedule');
   await page.waitForURL(/#\/proposals\/\d+$/);

@@ -40,7 +40,14 @@ releasing('a new text goes to one client, then to everybody', async () => {
   const all = ['127.0.0.11', '127.0.0.12', '127.0.0.13'].map(address => application(address, 'shop.yaml'));
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'shop.yaml' };
   await until('all listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
-  const { page, wrong } = await visit(at, `config/public/${GROUP}/shop.yaml`);
+  const { page, wrong } = await visit(at, 'configs');
+  await page.getByLabel('Data ID, group or application').fill('shop');
+  await page.waitForURL(/name=shop/);
+  await page.getByRole('link', { name: 'shop.yaml' }).click();
+  await page.getByRole('link', { name: 'Listeners' }).click();
+  await page.getByText('3 of 3 listeners are up to date').waitFor();
+  await page.getByRole('row', { name: /^127\.0\.0\.12 .*Latest/ }).waitFor();
+  await page.getByRole('link', { name: 'Content', exact: true }).click();
   await page.getByRole('textbox', { name: 'Content of shop.yaml' }).click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('0');
@@ -48,13 +55,18 @@ releasing('a new text goes to one client, then to everybody', async () => {
   await page.getByText('Publishes to 127.0.0.11 only (1 of 3 clients).').waitFor();
   if (!(await releaseAtOnce(page, 'Start gray release (1 client)'))) await page.getByRole('link', { name: 'Listeners' }).click();
   await page.getByRole('heading', { name: 'Gray release running on 127.0.0.11' }).waitFor();
-  await page.getByText('1 of 3 clients updated.').waitFor();
+  await page.getByRole('group', { name: 'Gray version' }).getByText('1 client', { exact: true }).waitFor();
+  await page.getByRole('group', { name: 'Stable version' }).getByText('2 clients').waitFor();
   assert.deepEqual(await Promise.all(all.map(one => one.read())), ['size: 100', 'size: 10', 'size: 10']);
-  await page.getByText('3 of 3 listeners are up to date').waitFor();
+  assert.equal(await page.getByText(/\d of \d/).count(), 0, 'there is no second way to count');
   await isAccessible(page);
   await looksRight(page, 'release');
   await shoot(page, 'release');
-  await releaseAtOnce(page, 'Release to all clients', { isOwn: true });
+  await page.getByRole('button', { name: 'Release to all clients…' }).click();
+  await page.getByRole('dialog').getByText('2 more clients will get it.').waitFor();
+  await page.getByRole('dialog').locator('.cm-merge-b').getByText('100').waitFor();
+  assert.equal(await all[1].read(), 'size: 10');
+  await release(page, 'Release to all clients', { isOwn: true });
   await page.getByText('Gray release running on').waitFor({ state: 'detached' });
   await until('all have it', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'size: 100'));
   await releaseAtOnce(page, 'Undo');
@@ -69,9 +81,9 @@ releasing('a new text goes to one client, then to everybody', async () => {
 
   // Only the change whose text is published has an effect, also when a filter hides that change.
   await go(page, 'activity');
-  await page.getByRole('row').filter({ hasText: 'undone' }).getByText(/are up to date/).waitFor();
+  await page.getByRole('row').filter({ hasText: 'Reverted release' }).getByText(/are up to date/).waitFor();
   await page.getByLabel('Name, address or reason').fill('SHOP-7');
-  await page.getByRole('row').filter({ hasText: 'undone' }).first().waitFor({ state: 'detached' });
+  await page.getByRole('row').filter({ hasText: 'Reverted release' }).first().waitFor({ state: 'detached' });
   await page.getByRole('row').filter({ hasText: 'Gray release on' }).filter({ hasNotText: /gray version|stopped/i }).getByRole('button', { name: 'Show diff' }).first().click();
   await page.getByRole('dialog').getByText('size: 100').waitFor();
   assert.equal(await page.getByText(/are up to date/).count(), 0);
@@ -111,7 +123,7 @@ test('giving a variant to everybody begins from what is published now, and its u
   await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: old', { type: 'yaml' });
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, type: 'yaml', content: 'pool: 2\nname: shop\nhost: old', grayName: 'beta', grayType: 'beta', grayRuleExp: '127.0.0.41', grayPriority: 1 });
   const { page, wrong } = await visit(at, `config/public/${GROUP}/stale.yaml`);
-  await page.locator('.segments').getByText('127.0.0.41').click();
+  await page.getByRole('radio', { name: '127.0.0.41' }).check();
   await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: new', { type: 'yaml' });
   await page.getByRole('button', { name: 'Release to all clients…' }).click();
   const dialog = page.getByRole('dialog');
@@ -164,7 +176,7 @@ releasing('a variant for an address without a client reaches nobody', async () =
   const one = application('127.0.0.14', name.dataId);
   await until('it listens', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === 1);
   const { page, wrong } = await visit(at, `config/public/${GROUP}/nobody.yaml`);
-  await page.getByText('10.0.0.1', { exact: true }).click();
+  await page.getByRole('radio', { name: 'Gray version for 10.0.0.1 (0 clients)' }).check();
   await page.getByRole('textbox', { name: 'Content of nobody.yaml' }).click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('0');
@@ -172,7 +184,7 @@ releasing('a variant for an address without a client reaches nobody', async () =
   await page.getByText('No connected client matches this gray release.').waitFor();
   await shoot(page, 'nobody');
   await go(page, `config/public/${GROUP}/nobody.yaml/readers`);
-  await page.getByText('Stable version').waitFor();
+  await page.getByRole('group', { name: 'Stable version' }).getByText('1 client', { exact: true }).waitFor();
   one.end();
   assert.deepEqual(wrong, []);
 });

@@ -38,6 +38,7 @@ test('callers, the service, and what it calls stand side by side', async () => {
   await page.getByText('connection refused, 3 times').waitFor();
   await page.getByText('Multiple processes run at these addresses.').waitFor();
   await page.getByText(/was changed by nacos .* before the failure/).waitFor();
+  await page.getByText('Possible cause: a process on the same host as payment listens to this config.').waitFor();
   await isAccessible(page);
   await looksRight(page, 'callers');
   await shoot(page, 'callers');
@@ -50,6 +51,11 @@ test('callers, the service, and what it calls stand side by side', async () => {
   await page.setViewportSize({ width: 1280, height: 800 });
   await go(page, 'service/public/DEFAULT_GROUP/payment');
   await page.getByRole('button', { name: 'Take offline…' }).click();
+  await page.getByRole('dialog').getByText('This instance receives no traffic.').waitFor();
+  assert.doesNotMatch(await page.getByRole('dialog').innerText(), /Called by|will receive/);
+  await at.server.register('payment', '10.9.0.2');
+  await page.reload();
+  await page.getByRole('row', { name: /10\.9\.0\.2/ }).getByRole('button', { name: 'Take offline…' }).click();
   await page.getByText('Called by 13 clients: order, 10.0.0.9').waitFor();
   assert.deepEqual(wrong, []);
 });

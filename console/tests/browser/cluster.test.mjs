@@ -26,19 +26,46 @@ test('the lead is handed over', async () => {
   assert.equal(await leader(), 2);
   await isAccessible(page);
   await shoot(page, 'cluster');
+  await page.getByText('The cluster tolerates 1 more node failure.').waitFor();
+  await page.route('**/v3/console/rnacos/members*', async route => {
+    const json = await (await route.fetch()).json();
+    json.data[0].replicaState = 'lagging';
+    json.data[2].replicaState = 'isolated';
+    await route.fulfill({ json });
+  });
+  await page.reload();
+  await page.getByRole('row', { name: /^Node 1 .*Lagging/ }).waitFor();
+  await page.getByRole('row', { name: /^Node 3 .*Isolated/ }).waitFor();
+  await page.getByText('One more node failure stops all writes.').waitFor();
+  await page.context().close();
   assert.deepEqual(wrong, []);
 });
 
 test('another node dies: the page says so, and goes on while most nodes live', async () => {
   const dead = at.nodes[2];
   await lead(3);
+  // A service fails too. The latest change is of a config that belongs to another service.
+  await at.server.register('payment-callback', '10.9.0.9');
+  for (const name of ['payment.yaml', 'payment-callback.json']) await at.server.publish(name, '{}');
   const { page, wrong } = await visit(at, '');
-  await page.getByRole('heading', { name: /Overview|All services are healthy/ }).waitFor();
+  await page.getByRole('heading', { name: 'All services are healthy' }).waitFor();
+  await at.server.register('payment', '10.9.0.1', { healthy: false });
   await dead.end('SIGKILL');
-  await page.getByText('Node 3 is not responding.').waitFor({ timeout: 20_000 });
+  const node = page.getByRole('article', { name: 'Node 3 is not responding' });
+  const service = page.getByRole('article', { name: 'payment has no healthy instances' });
+  await node.getByText('One more node failure stops all writes.').waitFor();
+  await page.reload();
+  await service.getByText('This is only a guess from the similar name').waitFor();
+  await page.getByRole('heading', { name: '2 problems need attention' }).waitFor();
+  assert.match(await node.innerText(), /unreachable since/);
+  assert.doesNotMatch(await node.innerText(), /payment/);
+  assert.match(await service.innerText(), /Unhealthy since.*payment\.yaml was changed by nacos/s);
+  assert.doesNotMatch(await service.innerText(), /payment-callback|Roll back/);
+  await isAccessible(page);
   await shoot(page, 'node-dead');
-  await page.getByRole('link', { name: 'Open cluster' }).click();
+  await node.getByRole('link', { name: 'Open cluster' }).click();
   await page.getByText('2 of 3 nodes are reachable.').waitFor();
+  await page.getByText('One more node failure stops all writes.').waitFor();
   await page.getByRole('row', { name: /\(gRPC\).*not responding.*unreachable since/ }).waitFor();
   await page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) }).getByRole('button', { name: 'Remove…' }).click();
   await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
@@ -56,6 +83,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.nodes[1].read('written.txt'), 'by two of three');
 
+  await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'payment', ip: '10.9.0.1', port: 80, ephemeral: false });
   await go(page, 'clients');
   await page.getByText('Clients of node 3 are not listed because it did not respond.').waitFor();
   await go(page, 'activity');
@@ -83,7 +111,7 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   await shoot(page, 'no-majority');
   const overview = await visit(at, '');
   await overview.page.getByRole('heading', { name: 'No leader: writes are rejected' }).waitFor();
-  await overview.page.getByText('Node 1 may have stale data.').waitFor({ timeout: 30_000 });
+  await overview.page.getByRole('article', { name: 'Node 1 is isolated' }).getByText('The cluster has no quorum').waitFor({ timeout: 30_000 });
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
   await Promise.all([at.nodes[1].start(), at.nodes[2].start()]);

@@ -326,3 +326,26 @@ test('a copy to a namespace that the user may only read becomes a proposal', asy
   assert.deepEqual(await page.locator('.proposal-change h2 a').allInnerTexts(), ['asked-b']);
   assert.deepEqual(wrong, []);
 });
+
+test('the list remembers its namespace, and a name that was used as an ID is marked', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'live', namespaceName: 'Shop' });
+  for (const namespaceId of ['live', 'Shop']) await at.server.publish('ghost.yaml', 'a: 1', { namespaceId });
+  const { page, wrong } = await visit(at, 'configs');
+  const menu = name => page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name, exact: true }).click();
+  await page.getByLabel('Namespace', { exact: true }).selectOption('live');
+  await menu('Overview');
+  await page.getByRole('row', { name: /ghost\.yaml.*Shop \(unknown namespace\)/ }).waitFor();
+  await menu('Configs');
+  await page.waitForURL(/configs\?namespaceId=live$/);
+  await page.getByLabel('Namespace', { exact: true }).selectOption('');
+  await page.waitForURL(/configs$/);
+  await menu('Overview');
+  await page.getByRole('row', { name: /unknown namespace/ }).getByRole('link', { name: 'ghost.yaml' }).click();
+  await page.getByText('The namespace Shop has the ID “live”').waitFor();
+  await page.getByRole('heading', { name: 'Publish to Shop (unknown namespace)' }).waitFor();
+  await isAccessible(page);
+  await shoot(page, 'unknown-namespace');
+  await page.getByRole('link', { name: 'Open in live' }).click();
+  await page.getByRole('heading', { name: 'Publish to Shop', exact: true }).waitFor();
+  assert.deepEqual(wrong, []);
+});

@@ -23,7 +23,7 @@ test('the first administrator is made with the code of the log, then everything 
   await page.getByText('The setup code is incorrect. Copy it from the log of any node.', { exact: true }).waitFor();
   await page.getByLabel('Setup code').fill(code);
   await page.getByRole('button', { name: 'Create administrator' }).click();
-  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+  await page.getByRole('heading', { name: 'Welcome to rnacos' }).waitFor();
   await page.getByRole('button', { name: 'Log out' }).click();
   await page.getByLabel('Password').fill('wrong');
   await page.getByLabel('User').fill('nacos');
@@ -31,7 +31,7 @@ test('the first administrator is made with the code of the log, then everything 
   await page.getByRole('alert').waitFor();
   await shoot(page, 'login');
   await login(page);
-  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+  await page.getByRole('heading', { name: 'Welcome to rnacos' }).waitFor();
   assert.deepEqual(wrong, []);
 });
 

@@ -128,7 +128,7 @@ releasing('a variant is for addresses that exist, and what everybody gets can be
   await page.getByText('Gray release running on 10.0.0.1').waitFor();
   await page.getByRole('link', { name: 'Content', exact: true }).click();
   await page.getByLabel('Content of wide.txt').getByText('old', { exact: true }).waitFor();
-  await page.locator('.segments').getByText('10.0.0.1').click();
+  await page.getByRole('radio', { name: '10.0.0.1' }).check();
   await page.getByLabel('Content of wide.txt').getByText('old and new', { exact: true }).waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -86,7 +86,7 @@ test('in services, instances and machines', async () => {
   const subscriber = { ip: '10.0.0.1', port: 0, agent: ALL, appName: ALL };
   await isShown(`${path}/subscribers`, [ALL], answering('ns/service/subscribers', { totalCount: 1, pageItems: [subscriber] }));
   const down = { namespaceId: 'public', groupName: LONG_NAME, name, clusters: 1, instances: 1, healthy: 0, isProtected: true };
-  await isShown('', [`${name} has no healthy instances`], answering('rnacos/services', { totalCount: 1, pageItems: [down] }));
+  await isShown('', [`${name} has no healthy instances`], answering('rnacos/services', { totalCount: 1, troubled: 1, pageItems: [down] }));
   await isShown('', [`All instances of ${name} are offline`], answering('rnacos/services', { totalCount: 1, troubled: 1, pageItems: [{ ...down, out: 1 }] }));
   await isShown('services', [name], answering('rnacos/services', { totalCount: 1, pageItems: [down] }));
 });

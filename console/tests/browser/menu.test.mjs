@@ -114,9 +114,9 @@ test('an outage stands above the advice on logins, and a lost service names what
   await page.route('**/v3/console/rnacos/services?*', route => route.fulfill({ json: { code: 0, data: { totalCount: 1, pageItems: [], troubled: 0, out: 0, lost: [lost], lostCount: 1 } } }));
   await go(page, '');
   await page.getByText('just before the failure').waitFor();
-  const notes = await page.locator('.note').allInnerTexts();
+  const notes = await page.locator('.problem, main > .note').allInnerTexts();
   assert.match(notes[0], /checkout lost all instances.*Its last instance was 10\.0\.0\.7:8080\. Configs it used: pool\.yaml/s);
-  assert.match(notes[1], /^pool\.yaml was changed by nacos just before/);
+  assert.match(notes[0], /pool\.yaml was changed by nacos just before.*the last instance of checkout listened to this config/s);
   assert.match(notes.at(-1), /without logging in/);
   await isAccessible(page);
   await shoot(page, 'lost');

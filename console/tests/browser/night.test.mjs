@@ -17,6 +17,7 @@ const adding = (page, path, change) =>
 test('an empty server shows how to connect an application, with its own address', async () => {
   const { page, wrong } = await visit(at, '');
   const host = new URL(at.server.address).host;
+  await page.getByRole('heading', { name: 'Welcome to rnacos' }).waitFor();
   await page.getByText(`spring.cloud.nacos.server-addr=${host}`).waitFor();
   for (const [name, text] of [['Go', `NewServerConfig("127.0.0.1", ${host.split(':')[1]})`], ['Python', `"${host}"`], ['Node', `'${host}'`], ['curl', `http://${host}/nacos/v1/cs/configs`]]) {
     await page.getByText(name, { exact: true }).click();
@@ -28,6 +29,12 @@ test('an empty server shows how to connect an application, with its own address'
   await page.getByRole('button', { name: 'Copy' }).last().click();
   await page.getByText('Copied').waitFor();
   assert.match(await page.evaluate(() => window.navigator.clipboard.readText()), /^curl /);
+  // The examples use a config that exists, and do not overwrite it.
+  await at.server.publish('mine.yaml', 'a: 1', { groupName: 'shop' });
+  await page.reload();
+  await page.getByText('optional:nacos:mine.yaml?group=shop').waitFor();
+  await page.getByText('curl', { exact: true }).click();
+  assert.doesNotMatch(await page.locator('pre').filter({ hasText: 'dataId=mine.yaml' }).innerText(), /content=/);
   assert.deepEqual(wrong, []);
 });
 
@@ -110,9 +117,9 @@ test('many lost services take a few rows, and all are counted', async () => {
   const lost = Array.from({ length: 20 }, (_, number) => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: `night-${number}`, atMs: Date.now(), subscribers: 0 }));
   await adding(page, 'rnacos/services', data => Object.assign(data, { pageItems: [], troubled: 0, lost, lostCount: 24 }));
   await go(page, '');
-  await page.getByRole('heading', { name: '24 services lost all instances' }).waitFor();
-  assert.equal(await page.getByRole('link', { name: /^night-/ }).count(), 6);
-  await page.getByRole('button', { name: 'Show 14 more' }).click();
+  await page.getByRole('heading', { name: '24 problems need attention' }).waitFor();
+  assert.equal(await page.getByRole('article', { name: /^night-/ }).count(), 4);
+  await page.getByRole('button', { name: 'Show 16 more' }).click();
   await page.getByText('Showing the latest 20 of 24.').waitFor();
   await isAccessible(page);
   assert.deepEqual(wrong, []);

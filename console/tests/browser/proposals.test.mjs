@@ -19,7 +19,7 @@ test('a proposal has what somebody else has published while it was written', asy
   // Somebody is quicker once more, while the reason is typed.
   await page.getByRole('dialog').getByLabel('Change description').fill('for the sale');
   const day = new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10);
-  await page.getByRole('dialog').getByLabel('Scheduled time').first().fill(day);
+  await page.getByRole('dialog').getByLabel('Publish at').first().fill(day);
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('0930');
   await publish('a: 8\nb: 1\nc: 1', 'new');
   await page.getByRole('dialog').getByRole('button', { name: 'Schedule' }).click();
@@ -28,7 +28,7 @@ test('a proposal has what somebody else has published while it was written', asy
   await page.getByRole('button', { name: 'Propose or schedule…' }).click();
   assert.equal(await page.getByRole('dialog').getByLabel('Change description').inputValue(), 'for the sale');
   assert.equal(await page.getByRole('dialog').getByLabel('Publish at: time').inputValue(), '0930');
-  await page.getByRole('dialog').getByLabel('Scheduled time').first().fill('');
+  await page.getByRole('dialog').getByLabel('Publish at').first().fill('');
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('');
   await confirm(page, 'Propose');
   await page.getByRole('heading', { name: 'for the sale', level: 1 }).waitFor();
@@ -167,7 +167,7 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await goOn(lena.page);
   const dialog = lena.page.getByRole('dialog');
   for (const text of ['Line 4: Map keys must be unique', 'red → blue']) await dialog.getByText(text).waitFor();
-  assert.equal(await dialog.getByLabel('Scheduled time').count(), 0);
+  assert.equal(await dialog.getByLabel('Publish at').count(), 0);
   await confirm(lena.page, 'Propose anyway');
   await lena.page.getByRole('heading', { name: 'a larger pool' }).waitFor();
   await go(lena.page, 'configs');

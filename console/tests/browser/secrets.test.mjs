@@ -46,6 +46,7 @@ test('a difference marks each covered value that has changed, and shows none', a
     ['the end of many lines', TEXT, TEXT.replace('hush-line11', 'hush-other'), 1],
     ['a line less', TEXT, TEXT.replace('  hush-line11\n', ''), 1],
     ['dots in place of a password', TEXT, TEXT.replace('hush-one', '••••••••'), 1],
+    ['a new password', 'a: 1', 'a: 1\npassword: hush-new', 1, 'added'],
     ['two that change places', json(1, 2), json(2, 1), 2],
   ];
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'next', namespaceName: 'next' });
@@ -55,11 +56,11 @@ test('a difference marks each covered value that has changed, and shows none', a
   }
   for (const options of [{}, PHONE]) {
     const { page, wrong } = await visit(at, 'configs/stages?stages=next,public&name=case', options);
-    for (const [number, [what, , , changed]] of cases.entries()) {
+    for (const [number, [what, , , changed, note = 'value changed']] of cases.entries()) {
       await page.getByRole('button', { name: `case-${number}` }).click();
       await page.getByRole('button', { name: `case-${number}`, expanded: true }).waitFor();
       await isCovered(page, what);
-      assert.equal(await page.locator('.cm-merge-b .cm-cover b').count(), changed, what);
+      assert.deepEqual(await page.locator('.cm-merge-b .cm-cover b').allInnerTexts(), Array(changed).fill(note), what);
       if (number === 2) await shoot(page, `secrets-difference-${options.colorScheme ?? 'light'}`);
     }
     await isAccessible(page);

@@ -250,3 +250,62 @@ releasing('a link to a deleted or never made config says so', async () => {
   assert.equal(await at.server.read('never.txt'), 'now');
   assert.deepEqual(wrong, []);
 });
+
+test('a syntax error does not move the button, and a click arrives although the page shifts under it', async () => {
+  await at.server.publish('moves.json', '{}', { type: 'json' });
+  const { page, wrong } = await visit(at, configPage('moves.json'));
+  const button = page.getByRole('button', { name: 'Review and publish…', disabled: false });
+  await typeAtEnd(page, 'moves.json', ' ');
+  await page.getByText('No syntax errors.').waitFor();
+  const box = await button.boundingBox();
+  await page.keyboard.type('x');
+  await page.locator('.aside').getByRole('alert').waitFor();
+  assert.deepEqual(await button.boundingBox(), box);
+
+  await button.hover();
+  await page.mouse.down();
+  // Like a notice that a poll adds above the page.
+  await page.locator('.head').evaluate(head => (head.style.marginTop = '60px'));
+  await page.mouse.up();
+  await page.getByText('Your draft (editable)').waitFor();
+
+  // Dragging away from a button still cancels the click.
+  await page.getByRole('button', { name: 'Discard draft' }).hover();
+  await page.mouse.down();
+  await page.mouse.move(600, 20);
+  await page.mouse.up();
+  assert.equal(await page.getByText('Your draft (editable)').count(), 1);
+  assert.deepEqual(wrong, []);
+});
+
+test('a release takes only the keyboard, and a second tab resolves its conflict with it', async () => {
+  await at.server.publish('keys.yaml', 'size: 1', { type: 'yaml' });
+  const { page, context, wrong } = await visit(at, 'settings');
+  const tab = await context.newPage();
+  await tab.goto(`${at.server.address}/nacos/#/${configPage('keys.yaml')}`);
+  await tab.getByLabel('Content of keys.yaml').waitFor();
+
+  await page.keyboard.press('Control+k');
+  await page.keyboard.type('keys.yaml');
+  await page.keyboard.press('Enter');
+  await page.locator('.cm-content:focus').waitFor();
+  await page.keyboard.press('Control+End');
+  await page.keyboard.type('0');
+  await typeAtEnd(tab, 'keys.yaml', '5');
+  await page.keyboard.press('Escape');
+  await page.keyboard.press('Tab');
+  await page.keyboard.type('by keyboard');
+  assert.equal(await page.getByLabel('Change description').inputValue(), 'by keyboard');
+  await page.keyboard.press('Control+Enter');
+  await page.getByText('Your draft (editable)').waitFor();
+  await page.keyboard.press('Control+Enter');
+  await page.getByText('Published to public.').waitFor();
+  assert.equal(await at.server.read('keys.yaml'), 'size: 10');
+
+  await goOn(tab);
+  await tab.getByText('You both changed the same lines.').waitFor();
+  await tab.getByRole('button', { name: 'Use my changes' }).click();
+  await published(tab);
+  assert.equal(await at.server.read('keys.yaml'), 'size: 15');
+  assert.deepEqual(wrong, []);
+});

@@ -79,8 +79,10 @@ async function allowTeam({ dialog, click, choose, type, press }) {
   await dialog.waitFor({ state: 'detached' });
   await click('button', 'Add a permission');
   await type('mailers');
-  // Past two selects, whose first choices are right.
-  await press('Tab', 3);
+  await press('Tab', 2);
+  // The namespace has no default. The first choice is all of them.
+  await press('ArrowDown');
+  await press('Tab');
   await type('mails');
   await choose('Resource type', 'Configs');
   await click('button', 'Add permission');
@@ -142,6 +144,7 @@ async function tryOut({ page, open, press, type, click }) {
   await click('button', 'Start gray release (1 client)');
   await page.getByRole('heading', { name: 'Gray release running on 127.0.0.11' }).waitFor();
   assert.equal(await server.read('other-3'), 'size: 3');
+  await click('button', 'Release to all clients…');
   await click('button', 'Release to all clients');
   await until('everybody has it', async () => {
     const variants = await server.ask('GET', '/v3/console/cs/config/gray', { namespaceId: 'public', groupName: GROUP, dataId: 'other-3' });
@@ -362,7 +365,7 @@ export const tasks = [
   { name: 'Find out why a client has an old version of a config', limit: 3, work: explainOld },
   { name: 'Publish a change after a look at the difference', limit: 5, work: review },
   { name: 'Roll a config back', limit: 5, work: rollBack },
-  { name: 'Give one machine a new text, then everybody', limit: 3, work: tryOut },
+  { name: 'Run a gray release on one machine, then release to all clients', limit: 4, work: tryOut },
   { name: 'Copy two configs to another namespace', limit: 8, work: copy },
   { name: 'Find out why an instance fails', limit: 1, work: explainFailing },
   { name: 'Revoke a role', limit: 3, work: revoke },

@@ -15,5 +15,7 @@ export const configs: Record<string, string> = {
   '{{count}} approvals': '1 approval',
   '{{count}} configs are unchanged and will be skipped.': '1 config is unchanged and will be skipped.',
   '{{count}} configs are identical in all selected namespaces.': '1 config is identical in all selected namespaces.',
+  'at least {{count}} clients': 'at least 1 client',
+  '{{count}} more clients will get it.': '1 more client will get it.',
   'Needs {{count}} approvals': 'Needs 1 approval',
 };

@@ -234,4 +234,8 @@ export const changes: Record<string, string> = {
   'The gray release restarts: {{who}} will stay on the gray version until you stop it. All other clients return to the previous stable version.': '灰度版本将恢复：在你停止之前，{{who}} 仍使用灰度内容。其他客户端将恢复为之前的内容。',
   'The gray release restarts: {{who}} will get the gray version.': '灰度版本将恢复：{{who}} 将得到灰度内容。',
   'Superseded by proposal {{number}}': '后续为变更申请 {{number}}',
+  Proposal: '变更申请',
+  Author: '申请人',
+  Event: '事件',
+  'Published without approval': '已紧急发布',
 };

@@ -135,4 +135,5 @@ export const migration: Record<string, string> = {
   'Connected only, for example to read configs': '仅保持连接，例如用于读取配置',
   'Enter it again. The stored password is never shown.': '请重新输入：已保存的密码不会显示。',
   'Gray versions': '灰度版本',
+  'Cancel import': '取消导入',
 };

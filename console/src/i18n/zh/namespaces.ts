@@ -101,4 +101,9 @@ export const namespaces: Record<string, string> = {
   'There are not enough approvers. Other administrators required: {{count}}.': '变更申请将无人审批：它需要另外 {{count}} 位管理员审批。',
   'Use an emergency publish, or add an administrator and then propose the change.': '你可以紧急放宽规则，或者先添加管理员再提交审批。',
   'Add an administrator and then propose the change, or assign the role ROLE_EMERGENCY to yourself.': '请先添加管理员再提交审批，或者给自己授予 ROLE_EMERGENCY 角色。',
+  '{{id}} (unknown namespace)': '{{id}}（未知命名空间）',
+  'No namespace has the ID “{{id}}”.': '不存在 ID 为“{{id}}”的命名空间。',
+  'The namespace {{name}} has the ID “{{id}}”, and its clients do not see what is on this page.': '命名空间 {{name}} 的 ID 是“{{id}}”，其客户端看不到本页的内容。',
+  'Only clients that use exactly this ID see what is on this page.': '只有使用此 ID 的客户端才能看到本页的内容。',
+  'Open in {{id}}': '在 {{id}} 中打开',
 };

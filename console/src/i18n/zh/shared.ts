@@ -96,7 +96,6 @@ export const shared: Record<string, string> = {
   Deleted: '删除时间',
   Clone: '克隆',
   Username: '用户名',
-  'Registry memory': '注册表内存',
   'Client tag': '客户端标签',
   'Client labels': '客户端标识',
   'New gray release': '新建灰度发布',

@@ -19,8 +19,12 @@ export function useAllowed(): Record<string, string> {
 
 export const ADMINISTRATORS = 'ROLE_ADMIN';
 
+/** The route of Nacos rejects the administrator role. */
+export const assignRole = (role: string, username: string): Promise<unknown> =>
+  post(role === ADMINISTRATORS ? 'v3/console/rnacos/access/administrators' : 'v3/auth/role', { role, username });
+
 /** One request for each user: what some have got and others have not is told for each of them. */
-export function AssignRole({ role, user, onClose }: { role?: string; user?: string; onClose: () => void }) {
+export function AssignRole({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
@@ -29,9 +33,7 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
     const users = text(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
     const done: typeof results = [];
     for (const user of users) {
-      // The route of Nacos refuses the role of administrators.
-      const path = text(form, 'role') === ADMINISTRATORS ? 'v3/console/rnacos/access/administrators' : 'v3/auth/role';
-      const error = await post(path, { role: text(form, 'role'), username: user }).then(
+      const error = await assignRole(text(form, 'role'), user).then(
         () => '',
         (refused: unknown) => (refused instanceof Error ? refused.message : String(refused)),
       );
@@ -46,7 +48,7 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
       <RoleField role={role} autoFocus={!role} onType={setTyped} />
       {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
       <Field name={t('User')} help={t('Separate multiple users with commas.')}>
-        <input name="user" required autoFocus={!!role} defaultValue={user} list="known-users" autoComplete="off" />
+        <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
         <Offered id="known-users" path="v3/auth/user/list" field="username" />
       </Field>
       {results.length > 0 && (
@@ -88,7 +90,8 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
         </select>
       </Field>
       <Field name={t('Namespace')}>
-        <select name="namespaceId">
+        <select name="namespaceId" required defaultValue="">
+          <option value="">{t('Select a namespace')}</option>
           <option value="*">{t('All namespaces')}</option>
           <NamespaceOptions of={namespaces.data} />
         </select>

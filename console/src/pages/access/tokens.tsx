@@ -7,7 +7,7 @@ import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { CopyButton } from '../../ui/copy';
 import { Dialog, Field, FormDialog, Time } from '../../ui/parts';
-import { RoleField } from './names';
+import { AccessFields, roleOfToken } from './choice';
 
 interface Token {
   name: string;
@@ -20,7 +20,7 @@ interface Token {
 
 export function Tokens() {
   const { t } = useTranslation();
-  const { isAdministrator } = useSession();
+  const { isAdministrator, user } = useSession();
   const refresh = useRefresh();
   const [adding, setAdding] = useState(false);
   const [ending, setEnding] = useState<Token | null>(null);
@@ -68,7 +68,7 @@ export function Tokens() {
           onDo={async form => {
             const told = await post<{ token: string }>('v3/console/rnacos/access/tokens', {
               name: form.get('name') as string,
-              role: form.get('role') as string,
+              role: await roleOfToken(user, form),
               days: form.get('days') as string,
             });
             setMade(told.token);
@@ -78,7 +78,7 @@ export function Tokens() {
           <Field name={t('Name')} help={t('Identifies the token in the audit log.')}>
             <input name="name" required autoFocus />
           </Field>
-          <RoleField help={t('The token has the permissions of this role.')} />
+          <AccessFields scopes={user === null ? ['role'] : ['namespace', 'role']} roleHelp={t('The token has the permissions of this role.')} />
           <Field name={t('Valid for (days)')}>
             <input name="days" type="number" min={1} max={3650} defaultValue={90} required />
           </Field>

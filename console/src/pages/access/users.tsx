@@ -10,7 +10,8 @@ import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Field, FormDialog, Pager, SearchField, useFilters } from '../../ui/parts';
-import { AssignRole } from './grant';
+import { AccessFields, grantAccess } from './choice';
+import { ADMINISTRATORS } from './grant';
 import { useLossText } from './loss';
 import { NewPassword, PasswordFields, newPasswordOf, passwordFrom } from './password';
 import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, Strangers } from './people';
@@ -18,7 +19,7 @@ import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, S
 const PATH = 'v3/console/rnacos/access/users';
 const SIZE = 50;
 
-type Question = 'add' | 'password' | 'delete' | 'role';
+type Question = 'add' | 'password' | 'delete' | 'grant';
 
 export function Users() {
   const { t } = useTranslation();
@@ -70,27 +71,60 @@ export function Users() {
           <p className="second">{loss(t('Applications that log in as this user will be rejected.'))}</p>
         </FormDialog>
       )}
-      {asked?.what === 'role' && <AssignRole user={asked.user} onClose={close} />}
-      {(asked?.what === 'add' || asked?.what === 'password') && (
+      {asked?.what === 'add' && <NewUser onClose={close} />}
+      {asked?.what === 'grant' && (
+        <FormDialog title={t('Grant access to {{name}}', { name: asked.user })} action={t('Grant access')} onClose={close} onDo={form => grantAccess(asked.user, form).finally(refresh)}>
+          <AccessFields scopes={['namespace', 'role']} />
+        </FormDialog>
+      )}
+      {asked?.what === 'password' && (
         <FormDialog
-          title={asked.what === 'add' ? t('New user') : t('New password for {{name}}', { name: asked.user })}
-          action={asked.what === 'add' ? t('Create') : t('Change password')}
+          title={t('New password for {{name}}', { name: asked.user })}
+          action={t('Change password')}
           onClose={close}
           onDo={async form => {
-            if (asked.what === 'add') await post('v3/auth/user', { username: text(form, 'name'), password: newPasswordOf(form) });
-            else await put('v3/auth/user', passwordFrom(asked.user, form));
+            await put('v3/auth/user', passwordFrom(asked.user, form));
             await refresh();
           }}
         >
-          {asked.what === 'add' && (
-            <Field name={t('Username')}>
-              <input name="name" required autoFocus autoComplete="off" />
-            </Field>
-          )}
-          {asked.what === 'password' ? <PasswordFields isOwn={asked.user === session.user} /> : <NewPassword name={t('Password')} />}
+          <PasswordFields isOwn={asked.user === session.user} />
         </FormDialog>
       )}
     </>
+  );
+}
+
+function NewUser({ onClose }: { onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  /** Set once the user exists: if granting fails, the next try only repeats that. */
+  const [created, setCreated] = useState('');
+  const create = async (form: FormData): Promise<void> => {
+    const username = created || text(form, 'name');
+    if (!created) await post('v3/auth/user', { username, password: newPasswordOf(form) });
+    try {
+      await grantAccess(username, form);
+    } catch (error) {
+      setCreated(username);
+      throw error;
+    } finally {
+      await refresh();
+    }
+  };
+  return (
+    <FormDialog title={t('New user')} action={created ? t('Grant access') : t('Create')} onClose={onClose} onDo={create}>
+      {created ? (
+        <p role="status">{t('User {{name}} was created, but has no access yet.', { name: created })}</p>
+      ) : (
+        <>
+          <Field name={t('Username')}>
+            <input name="name" required autoFocus autoComplete="off" />
+          </Field>
+          <NewPassword name={t('Password')} />
+        </>
+      )}
+      <AccessFields scopes={['namespace', 'role', 'none']} />
+    </FormDialog>
   );
 }
 
@@ -104,16 +138,16 @@ function UserRow({ person, onAsk }: { person: Person; onAsk: (what: Question) =>
       </td>
       <td>
         <RolesOf person={person} />
-        {person.roles.length + person.mappedRoles.length === 0 && (
-          <button type="button" className="button" onClick={() => onAsk('role')}>
-            {t('Assign a role…')}
-          </button>
-        )}
         <Link className="under" to={`/access/effective?user=${encodeURIComponent(person.username)}`}>
           {t('Effective permissions')}
         </Link>
       </td>
       <td className="n nowrap">
+        {!person.roles.includes(ADMINISTRATORS) && (
+          <button type="button" className="button" onClick={() => onAsk('grant')}>
+            {t('Grant access…')}
+          </button>
+        )}{' '}
         <button type="button" className="button" onClick={() => onAsk('password')}>
           {t('Reset password…')}
         </button>{' '}

@@ -12,6 +12,7 @@ import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceName, NamespaceOptions } from '../../ui/namespace';
 import { Field, FormDialog, Head, Pager, SearchField, Tabs, useFilters } from '../../ui/parts';
+import { NewServer } from './newserver';
 import { NamespaceField, useKindsName } from './parts';
 import { Upload } from './upload';
 
@@ -42,9 +43,9 @@ export function List({ kind }: { kind: AiKind }) {
   return (
     <>
       <Head title="AI" about={about}>
-        {canAdd && (kind === 'prompt' || kind === 'skill') && (
+        {canAdd && kind !== 'agent' && (
           <button type="button" className="button main" onClick={() => setAdds(true)}>
-            {kind === 'prompt' ? t('New prompt') : t('Upload a skill')}
+            {{ mcpServer: t('New MCP server'), prompt: t('New prompt'), skill: t('Upload a skill') }[kind]}
           </button>
         )}
       </Head>
@@ -83,6 +84,7 @@ export function List({ kind }: { kind: AiKind }) {
           </>
         )}
       </Loaded>
+      {adds && kind === 'mcpServer' && <NewServer namespaceId={namespaceId} onClose={() => setAdds(false)} />}
       {adds && kind === 'prompt' && <NewPrompt namespaceId={namespaceId} onClose={() => setAdds(false)} />}
       {adds && kind === 'skill' && <Upload namespaceId={namespaceId} onClose={() => setAdds(false)} />}
     </>
@@ -95,13 +97,13 @@ function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: stri
   const mayRead = useRights().any('r', 'ai');
   if (!mayRead) return <Empty title={t('Access denied')} about={t('An administrator can grant you permission under Access.')} />;
   const about = {
-    mcpServer: t('An MCP server appears when an application registers it, for example with Spring AI, or after “rnacos mcp put”.'),
+    mcpServer: t('Applications register their MCP servers, for example with Spring AI. You can also create one here, or with “rnacos mcp put”.'),
     agent: t('An agent appears when it publishes its Agent Card.'),
     prompt: canAdd ? t('Create one here, or with “rnacos prompt put”.') : undefined,
     skill: canAdd ? t('Upload a zip file that contains SKILL.md, or push a directory with “rnacos skill push”.') : undefined,
   }[kind];
   return (
-    <Empty title={name ? t('No matching entries') : t('No activity yet')} about={name ? undefined : about}>
+    <Empty title={name ? t('No matching entries') : t('No entries yet')} about={name ? undefined : about}>
       {namespaceId && (
         <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
           {t('Search all namespaces')}

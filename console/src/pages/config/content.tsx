@@ -1,16 +1,18 @@
 // The text of a config: reading and writing it, the review of its changes, and publishing.
 
+import { useQuery } from '@tanstack/react-query';
 import { Suspense, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { useLocation, useSearchParams } from 'react-router';
+import { Link, useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, Variant } from '../../api';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
 import { type DraftName, kept } from '../../lib/drafts';
 import { plain } from '../../lib/ends';
 import { choose, hasMarks } from '../../lib/merge';
 import { useIsRefused } from '../../lib/namespaces';
-import { FOUND } from '../../lib/paths';
+import { FOUND, configPath } from '../../lib/paths';
 import { part } from '../../lib/part';
+import { audienceOf, readersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { intoSight } from '../../lib/sight';
 import { useSession } from '../../session';
@@ -27,6 +29,7 @@ import { Arrived } from './arrived';
 import { type Checked, useChecked } from './check';
 import { type Writing, useWriting } from './draft';
 import { usePublishing } from './publishing';
+import { useClientCount } from './rollout';
 import { AddVariant, VariantActions } from './variants';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
@@ -45,19 +48,8 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const [isNew, setIsNew] = useState(() => params.has('type') || kept({ ...name, user, variant: FORMAL }) !== null);
   const { config, variants, canWrite } = published;
   const shown = variants.find(one => one.grayName === variant);
-  const who = useVariantName();
   if (!config && variants.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
-  const choice = variants.length > 0 && (
-    <fieldset className="segments">
-      <legend className="hidden">{t('Version to edit')}</legend>
-      {[undefined, ...variants].map(one => (
-        <label key={one?.grayName ?? FORMAL}>
-          <input type="radio" name="variant" checked={shown?.grayName === one?.grayName} onChange={() => setVariant(one?.grayName ?? FORMAL)} />
-          {one ? who(one) : t('Stable version')}
-        </label>
-      ))}
-    </fieldset>
-  );
+  const choice = variants.length > 0 && <VersionChoice name={name} variants={variants} chosen={shown?.grayName ?? FORMAL} onChoose={setVariant} />;
   const addition = config && canWrite && (
     <button type="button" className="button plain" onClick={() => setAdding(true)}>
       {t('New gray release (beta)…')}
@@ -78,6 +70,34 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
       )}
       {adding && <AddVariant name={name} published={published} onClose={() => setAdding(false)} onDone={setVariant} />}
     </>
+  );
+}
+
+/** The stable version and the gray versions, each with its number of clients. */
+function VersionChoice({ name, variants, chosen, onChoose }: { name: ConfigName; variants: Variant[]; chosen: string; onChoose: (grayName: string) => void }) {
+  const { t } = useTranslation();
+  const who = useVariantName();
+  const clients = useClientCount();
+  const { data: found } = useQuery({ queryKey: ['readers', name], queryFn: () => readersOf(name), refetchInterval: 10_000 });
+  return (
+    <span className="row">
+      <fieldset className="segments gray-choice">
+        <legend className="hidden">{t('Version to edit')}</legend>
+        {[undefined, ...variants].map(one => {
+          const grayName = one?.grayName ?? FORMAL;
+          return (
+            <label key={grayName}>
+              <input type="radio" name="variant" checked={chosen === grayName} onChange={() => onChoose(grayName)} />
+              {one ? t('Gray version for {{who}}', { who: who(one) }) : t('Stable version')}
+              {found && <span className="count">({clients(audienceOf(found, grayName, variants.length))})</span>}
+            </label>
+          );
+        })}
+      </fieldset>
+      <Link className="button" to={`${configPath(name)}/readers`}>
+        {t('Open gray release')}
+      </Link>
+    </span>
   );
 }
 
@@ -332,7 +352,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
   const isEmpty = text.trim() === '';
   // Marks of a merge are none.
   const mistake = publishing.isMarked ? null : checked.mistake;
-  const isChecked = canCheck(publishing.syntax) && !isEmpty && !publishing.isMarked;
+  const isChecked = !isEmpty && !publishing.isMarked;
   // The server lets a text pass that the config has already.
   const isRefused = useIsRefused(name, mistake !== null && text !== writing.original);
   const reasons: [boolean, string][] = [
@@ -371,29 +391,26 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
           </>
         )}
       </section>
-      {isChecked && (
-        <section className="stack">
+      {/* It keeps its place and height: the check ends after a pause in typing, just when the user reaches for the button below. */}
+      {canCheck(publishing.syntax) && (
+        <section className="stack syntax">
           <h3>{t('Syntax')}</h3>
           {mistake ? (
             <p className="bad" role="alert" style={{ overflowWrap: 'anywhere' }}>
               <MistakeText mistake={mistake} />
             </p>
           ) : (
-            <p className="second">{checked.isDone ? t('No syntax errors.') : t('Checking…')}</p>
+            <p className="second">{!isChecked ? '–' : checked.isDone ? t('No syntax errors.') : t('Checking…')}</p>
           )}
         </section>
       )}
       <section className="stack">
-        <button type="submit" className={`button wide ${isRisky ? 'final' : 'main'}`} disabled={isBarred}>
+        <button type="submit" className={`button wide wraps ${isRisky ? 'final' : 'main'}`} aria-keyshortcuts="Control+Enter" disabled={isBarred}>
           {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : variant ? t('Publish gray version') : t('Publish to {{place}}', { place })}
+          <kbd className="no-phone" aria-hidden="true">Ctrl+Enter</kbd>
         </button>
-        {reason ? (
-          <p className="help">{reason}</p>
-        ) : (
-          <p className="help no-phone">
-            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('is the shortcut')}
-          </p>
-        )}
+        {/* The line stays when it is empty, so that the buttons below do not move. */}
+        <p className="help reserved">{reason}</p>
         {!needsOthers && (
           <button type="button" className="button wide" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'propose' })}>
             {t('Propose or schedule…')}

@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import type { Config, ConfigName, Variant } from '../../api';
 import { plain, withEndsOf } from '../../lib/ends';
 import { choose, merge } from '../../lib/merge';
-import { newest } from '../../lib/published';
+import { audienceOf, newest, readersOf } from '../../lib/published';
 import { changeOf } from '../../lib/release';
 import { Failed } from '../../ui/loaded';
 import { Dialog } from '../../ui/parts';
@@ -19,8 +19,6 @@ interface Props {
   name: ConfigName;
   published: Published;
   variant: Variant;
-  /** The page shows the difference already. */
-  atOnce?: boolean;
   onClose: () => void;
 }
 
@@ -34,11 +32,13 @@ async function presentOf(name: ConfigName, shown: Variant) {
   return { config: config as Config | null, variant, ...(await storyOf(name, variant)) };
 }
 
-export function GiveToAll({ name, published: { rights }, variant: shown, atOnce, onClose }: Props) {
+export function GiveToAll({ name, published: { rights }, variant: shown, onClose }: Props) {
   const { t } = useTranslation();
   const who = useVariantName()(shown);
   const [kept, setKept] = useState<Kept>('theirs');
   const query = useQuery({ queryKey: ['story', name, shown.grayName], queryFn: () => presentOf(name, shown), gcTime: 0 });
+  const listeners = useQuery({ queryKey: ['readers', name], queryFn: () => readersOf(name) }).data;
+  const affected = listeners ? audienceOf(listeners, '', 1).count : 0;
   const title = t('Release the gray version for {{who}} to all clients?', { who });
   if (!query.data) {
     return (
@@ -68,12 +68,11 @@ export function GiveToAll({ name, published: { rights }, variant: shown, atOnce,
       changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey }), changeOf(name, variant, null)]}
       asked={kept}
       allowed={rights}
-      atOnce={atOnce && !isOlder && variant.md5 === shown.md5}
       reason={joined([reason, t('Gray release on {{who}}', { who })])}
       done={t('Released the gray version for {{who}} to all clients.', { who })}
       onClose={onClose}
     >
-      <p className="second">{t('The gray version for {{who}} becomes the stable version, and the gray release ends.', { who })}</p>
+      <p className="second">{t('The gray version for {{who}} becomes the stable version, and the gray release ends.', { who })} {affected > 0 && t('{{count}} more clients will get it.', { count: affected })}</p>
       {isOlder && (
         <fieldset className="stack">
           <legend className="warn">{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</legend>
@@ -90,7 +89,8 @@ export function GiveToAll({ name, published: { rights }, variant: shown, atOnce,
   );
 }
 
-export function End({ name, published: { config, rights }, variant, atOnce, onClose }: Props) {
+/** `atOnce`: without a dialog, because the page already shows the diff. */
+export function End({ name, published: { config, rights }, variant, atOnce, onClose }: Props & { atOnce?: boolean }) {
   const { t } = useTranslation();
   const who = useVariantName()(variant);
   return (

@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type ConfigName, put } from '../../api';
 import { applicationNamed } from '../../lib/processes';
-import { type Reader, type Readers as Found, portOf, readersOf, ruleOf, spreadOf } from '../../lib/published';
+import { type Reader, type Readers as Found, portOf, readersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
@@ -51,23 +51,28 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
   const { t } = useTranslation();
   const { listening, current, clients, silent } = found;
   const counted = t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
-  const trial = published.variants.find(one => ruleOf(one).type === 'beta');
-  const { have, apart } = spreadOf(found);
+  const isGray = published.variants.length > 0;
   const late = clients.filter(one => !one.isCurrent);
   const upToDate = clients.filter(one => one.isCurrent);
   return (
     <>
-      {trial && <Rollout name={name} published={published} variant={trial} found={found} />}
-      <div className="section">
-        <h2>{counted}</h2>
-        {apart.count > 0 && <p>{t('Stable version: {{have}}. Gray version: {{apart}}.', { have, apart: apart.count })}</p>}
-      </div>
+      {published.variants.map(one => (
+        <Rollout key={one.grayName} name={name} published={published} variant={one} found={found} />
+      ))}
+      {/* During a gray release, each version has its own count. A count over all of them would seem to contradict those. */}
+      {!isGray && (
+        <>
+          <div className="section">
+            <h2>{counted}</h2>
+          </div>
+          <Marks found={found} label={counted} />
+        </>
+      )}
       <SilentNodes ids={silent} />
-      <Marks found={found} label={counted} />
       {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
-      {late.length > 0 && upToDate.length > 0 && (
+      {(late.length > 0 || isGray) && upToDate.length > 0 && (
         <div className="section">
-          <h2>{t('Up-to-date listeners')}</h2>
+          <h2>{late.length > 0 ? t('Up-to-date listeners') : t('Listeners')}</h2>
         </div>
       )}
       {upToDate.length > 0 && (
@@ -106,7 +111,7 @@ function Marks({ found: { clients, listening, current }, label }: { found: Found
     <div className="bar">
       <span className="cells big" role="img" aria-label={label}>
         {sorted.map((one, at) => (
-          <i key={one.id || `${one.ip} ${at}`} className={one.isCurrent ? (one.variant ? 'o' : '') : 'w'} title={one.ip} />
+          <i key={one.id || `${one.ip} ${at}`} className={one.isCurrent ? '' : 'w'} title={one.ip} />
         ))}
       </span>
     </div>

@@ -1,11 +1,12 @@
-// A gray release in steps: a new text for one client, for a tenth of them, for everybody.
+// A running gray release: the stable and the gray version side by side, each with its clients, and the next steps.
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, Variant } from '../../api';
 import { part } from '../../lib/part';
-import { type Readers, addressesOf, spreadOf } from '../../lib/published';
+import { type Audience, type Readers, addressesOf, audienceOf, ruleOf } from '../../lib/published';
 import { grown, nextStep } from '../../lib/steps';
+import { Time } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
@@ -15,27 +16,26 @@ import { withAddresses } from './variants';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
 
-/** So often the page looks whether somebody has published during the trial, ms. */
+/** How often the page checks for a new stable version, ms. */
 const WATCH_MS = 5_000;
 
 type Asked = { what: 'stop' | 'all' } | { what: 'next'; addresses: string[] } | null;
 
 export function Rollout({ name, published, variant, found }: { name: ConfigName; published: Published; variant: Variant; found: Readers }) {
   const { t } = useTranslation();
-  const who = useVariantName();
+  const who = useVariantName()(variant);
   const [asked, setAsked] = useState<Asked>(null);
   // What a dialog shows stays as it is.
   usePublished(name, asked === null && WATCH_MS);
-  const { config, canWrite, rights } = published;
+  const { config, variants, canWrite, rights } = published;
   const addresses = [...new Set(found.clients.map(one => one.ip))].sort();
   const reached = addressesOf(variant);
-  const next = nextStep(reached.length, addresses.length);
-  const shared = { name, published, variant, atOnce: true, onClose: () => setAsked(null) };
+  const next = ruleOf(variant).type === 'beta' ? nextStep(reached.length, addresses.length) : null;
+  const shared = { name, published, variant, onClose: () => setAsked(null) };
   return (
-    <section className="release" aria-label={t('Gray release')}>
+    <section className="release" aria-label={variants.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
       <div className="section">
-        <h2>{t('Gray release running on {{who}}', { who: who(variant) })}</h2>
-        <p>{t('{{current}} of {{all}} clients updated.', { current: spreadOf(found, variant.grayName).have, all: found.listening })}</p>
+        <h2>{t('Gray release running on {{who}}', { who })}</h2>
         {canWrite && (
           <div className="row">
             <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
@@ -47,7 +47,7 @@ export function Rollout({ name, published, variant, found }: { name: ConfigName;
               </button>
             )}
             <button type="button" className="button main" onClick={() => setAsked(asked ?? { what: 'all' })}>
-              {t('Release to all clients')}
+              {t('Release to all clients…')}
             </button>
           </div>
         )}
@@ -57,7 +57,7 @@ export function Rollout({ name, published, variant, found }: { name: ConfigName;
           <p>{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</p>
         </div>
       )}
-      {asked?.what === 'stop' && <End {...shared} />}
+      {asked?.what === 'stop' && <End {...shared} atOnce />}
       {asked?.what === 'all' && <GiveToAll {...shared} />}
       {asked?.what === 'next' && (
         <Release
@@ -70,11 +70,44 @@ export function Rollout({ name, published, variant, found }: { name: ConfigName;
           onClose={shared.onClose}
         />
       )}
+      <div className="gray-sides">
+        <Side title={t('Stable version')} scope={t('All other clients')} publishedMs={config?.modifyTime} audience={audienceOf(found, '', variants.length)} />
+        <Side title={t('Gray version')} scope={who} publishedMs={variant.modifyTime} audience={audienceOf(found, variant.grayName, variants.length)} isGray />
+      </div>
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Stable version'), who(variant)]} />
+          <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Stable version'), t('Gray version')]} />
         </Suspense>
       </div>
     </section>
+  );
+}
+
+export function useClientCount(): (audience: Audience) => string {
+  const { t } = useTranslation();
+  return ({ count, isExact }) => (isExact ? t('{{count}} clients', { count }) : t('at least {{count}} clients', { count }));
+}
+
+/** `publishedMs` is missing if there is no such version. */
+function Side({ title, scope, publishedMs, audience, isGray = false }: { title: string; scope: string; publishedMs?: number; audience: Audience; isGray?: boolean }) {
+  const { t } = useTranslation();
+  const clients = useClientCount()(audience);
+  return (
+    <div role="group" aria-label={title} className={isGray ? 'is-gray' : undefined}>
+      <h3>{title}</h3>
+      <p>
+        <strong className="count">{clients}</strong> {audience.outdated > 0 && <span className="warn">{t('{{count}} not updated yet', { count: audience.outdated })}</span>}
+      </p>
+      <p className="second">{scope}</p>
+      <p className="help">
+        {publishedMs === undefined ? (
+          t('Nothing is published under this name')
+        ) : (
+          <>
+            {t('Last modified')} <Time ms={publishedMs} />
+          </>
+        )}
+      </p>
+    </div>
   );
 }

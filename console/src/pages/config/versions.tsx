@@ -5,6 +5,7 @@ import type { HistoryRow, Page } from '../../api';
 import { exact } from '../../lib/format';
 import { reasonInWords } from '../../lib/reasons';
 import { PAGE_SIZE } from '../../lib/versions';
+import { Columns } from '../../ui/columns';
 import { Pager, Time } from '../../ui/parts';
 import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
@@ -54,6 +55,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
       </p>
       <table className="versions">
         <caption className="hidden">{t('Versions, newest first')}</caption>
+        <Columns names={[t('From'), [t('To'), 'no-phone'], t('Version'), [t('Time'), 'n']]} />
         <tbody>
           {published.config &&
             !now &&

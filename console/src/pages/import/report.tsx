@@ -34,7 +34,7 @@ export function Progress({ job }: { job: Job }) {
       </p>
       <div className="row">
         <button type="button" className="button" onClick={() => void attempt(() => remove(JOB).then(refresh))}>
-          {t('Stop gray release')}
+          {t('Cancel import')}
         </button>
       </div>
     </section>

@@ -90,7 +90,7 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
                   })}
                 </p>
                 <Names total={services.totalCount} names={services.pageItems.map(one => `${one.groupName} / ${one.name}`)} />
-                <p className="second">{t('Applications can still use them, but the console marks them as unknown until a namespace with the ID {{id}} exists again.', { id: namespaceId })}</p>
+                <p className="second">{t('Applications can still use them, but they are not listed until a namespace with the ID {{id}} exists again.', { id: namespaceId })}</p>
               </div>
             )}
             {configs.totalCount + entries > 0 && (

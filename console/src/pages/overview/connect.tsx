@@ -10,48 +10,63 @@ import { Command } from '../../ui/copy';
 import { useMembers } from '../cluster';
 import { FromNacos } from '../import/link';
 
-const LANGUAGES: { name: string; install: string; code: (host: string, port: string) => string }[] = [
+/** The config that the examples read. */
+interface Example extends ConfigName {
+  exists: boolean;
+}
+
+/** As in docs/getting-started.md. */
+const FIRST_CONFIG: ConfigName = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'app.yaml' };
+
+/** SDKs use the namespace `public` unless another one is set. */
+const unlessPublic = (namespaceId: string, code: string): string => (namespaceId === 'public' ? '' : code);
+
+const LANGUAGES: { name: string; install: string; code: (host: string, port: string, config: Example) => string }[] = [
   {
     name: 'Java (Spring)',
     install: 'com.alibaba.cloud:spring-cloud-starter-alibaba-nacos-config\ncom.alibaba.cloud:spring-cloud-starter-alibaba-nacos-discovery',
-    code: (host, port) => `# application.properties
+    code: (host, port, { namespaceId, groupName, dataId }) => `# application.properties
 spring.application.name=shop
-spring.cloud.nacos.server-addr=${host}:${port}
-spring.config.import=optional:nacos:shop.yaml`,
+spring.cloud.nacos.server-addr=${host}:${port}${unlessPublic(namespaceId, `\nspring.cloud.nacos.config.namespace=${namespaceId}`)}
+spring.config.import=optional:nacos:${dataId}${groupName === FIRST_CONFIG.groupName ? '' : `?group=${groupName}`}`,
   },
   {
     name: 'Go',
     install: 'go get github.com/nacos-group/nacos-sdk-go/v2@v2.3.5',
-    code: (host, port) => `settings := vo.NacosClientParam{
-	ClientConfig:  constant.NewClientConfig(),
+    code: (host, port, { namespaceId, groupName, dataId }) => `settings := vo.NacosClientParam{
+	ClientConfig:  constant.NewClientConfig(${unlessPublic(namespaceId, `constant.WithNamespaceId("${namespaceId}")`)}),
 	ServerConfigs: []constant.ServerConfig{*constant.NewServerConfig("${host}", ${port})},
 }
 configs, err := clients.NewConfigClient(settings)
-text, err := configs.GetConfig(vo.ConfigParam{DataId: "shop.yaml", Group: "DEFAULT_GROUP"})`,
+content, err := configs.GetConfig(vo.ConfigParam{DataId: "${dataId}", Group: "${groupName}"})`,
   },
   {
     name: 'Python',
     install: 'pip install nacos-sdk-python==3.2.0',
-    code: (host, port) => `from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService
+    code: (host, port, { namespaceId, groupName, dataId }) => `from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService
 
-settings = ClientConfigBuilder().server_address("${host}:${port}").build()
+settings = ClientConfigBuilder().server_address("${host}:${port}")${unlessPublic(namespaceId, `.namespace_id("${namespaceId}")`)}.build()
 configs = await NacosConfigService.create_config_service(settings)
-text = await configs.get_config(ConfigParam(data_id="shop.yaml", group="DEFAULT_GROUP"))`,
+content = await configs.get_config(ConfigParam(data_id="${dataId}", group="${groupName}"))`,
   },
   {
     name: 'Node',
     install: 'npm install nacos@2.6.3',
-    code: (host, port) => `const { NacosConfigClient } = require('nacos');
+    code: (host, port, { namespaceId, groupName, dataId }) => `const { NacosConfigClient } = require('nacos');
 
-const configs = new NacosConfigClient({ serverAddr: '${host}:${port}' });
-const text = await configs.getConfig('shop.yaml', 'DEFAULT_GROUP');`,
+const configs = new NacosConfigClient({ serverAddr: '${host}:${port}'${unlessPublic(namespaceId, `, namespace: '${namespaceId}'`)} });
+const content = await configs.getConfig('${dataId}', '${groupName}');`,
   },
   {
     name: 'curl',
     install: '',
-    code: (host, port) => `curl -d 'serviceName=shop&ip=127.0.0.1&port=8080&ephemeral=false' http://${host}:${port}/nacos/v1/ns/instance
-curl -d 'dataId=shop.yaml&group=DEFAULT_GROUP&content=greeting: hello' http://${host}:${port}/nacos/v1/cs/configs
-curl 'http://${host}:${port}/nacos/v1/cs/configs?dataId=shop.yaml&group=DEFAULT_GROUP'`,
+    code: (host, port, { namespaceId, groupName, dataId, exists }) => {
+      const api = `http://${host}:${port}/nacos/v1`;
+      const name = `dataId=${dataId}&group=${groupName}${unlessPublic(namespaceId, `&tenant=${namespaceId}`)}`;
+      // An example must not overwrite a real config.
+      const publish = exists ? [] : [`curl -d '${name}&content=greeting: hello' ${api}/cs/configs`];
+      return [`curl -d 'serviceName=shop&ip=127.0.0.1&port=8080&ephemeral=false' ${api}/ns/instance`, ...publish, `curl '${api}/cs/configs?${name}'`].join('\n');
+    },
   },
 ];
 
@@ -101,8 +116,8 @@ export function useIsUnused(services: number | undefined, configs: ConfigName[] 
   return [isOpen && isConnected === false, () => setIsHidden(true)];
 }
 
-/** `isEmpty`: there is no config yet, either. */
-export function Connect({ isEmpty, onHide }: { isEmpty: boolean; onHide: () => void }) {
+/** `config`: an existing config for the examples. `isEmpty`: the server has neither configs nor services. */
+export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEmpty: boolean; onHide: () => void }) {
   const { t } = useTranslation();
   const session = useSession();
   const [chosen, setChosen] = useState(0);
@@ -131,7 +146,7 @@ export function Connect({ isEmpty, onHide }: { isEmpty: boolean; onHide: () => v
         </fieldset>
       </div>
       {install && <Command text={install} />}
-      <Command text={code(host, port)} />
+      <Command text={code(host, port, { ...(config ?? FIRST_CONFIG), exists: config !== undefined })} />
       <p className="pad second" style={{ paddingTop: 0 }}>
         {session.loginsRequired && <>{t('Client authentication is enabled: add a username and password.')} </>}
         {isEmpty && (

@@ -160,10 +160,10 @@ function Calls({ found }: { found: Neighbours }) {
 }
 
 /** Before a service loses its last instances: who would notice. */
-export function Noticed({ service }: { service: ServiceName }) {
+export function Noticed({ service, isCutOff }: { service: ServiceName; isCutOff: boolean }) {
   const { t } = useTranslation();
   const { data } = useNeighbours(service);
   if (!data || data.callerCount === 0) return null;
   const names = inList(data.callers.slice(0, CONFIGS_MAX).map(callerName));
-  return <p className="bad">{t('Called by {{count}} clients: {{names}}', { count: data.callerCount, names })}</p>;
+  return <p className={isCutOff ? 'bad' : 'second'}>{t('Called by {{count}} clients: {{names}}', { count: data.callerCount, names })}</p>;
 }

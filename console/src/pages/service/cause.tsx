@@ -1,12 +1,12 @@
-// What was changed just before a service began to fail, with the way back.
+// The config change that may have caused the failure of a service, why it is suspected, and how to roll it back.
 
 import { skipToken, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, get } from '../../api';
-import { targetOf } from '../../lib/acts';
 import { isBack, wayBack } from '../../lib/back';
+import { findSuspect } from '../../lib/cause';
 import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
 import { useNeighbours } from '../../lib/neighbours';
@@ -31,11 +31,9 @@ interface Failing {
   sinceMs: number;
   /** The configs that its last instance has read, if it has none any more. */
   read?: ConfigName[];
-  /** The page shows several services. */
-  isNamed?: boolean;
 }
 
-export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) {
+export function Cause({ service, sinceMs, read: remembered }: Failing) {
   const { t } = useTranslation();
   const seesConfigs = useRights().any('r', 'config');
   const [asked, setAsked] = useState<'difference' | 'back' | null>(null);
@@ -47,15 +45,15 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
     staleTime: 60_000,
     retry: false,
   });
-  const read = new Set((remembered ?? neighbours.data?.configs)?.map(configPath));
-  const latest = (fits: (config: ConfigName) => boolean): AuditRow | undefined =>
-    changes.data?.items.find(one => {
-      const { config } = targetOf(one);
-      return config && fits(config);
-    });
-  // The server does not know what clients over HTTP have read; configs usually have the name of their service.
-  const row = latest(one => read.has(configPath(one))) ?? latest(one => one.namespaceId === service.namespaceId && one.dataId.startsWith(service.serviceName));
-  const config = row && targetOf(row).config;
+  const listened = remembered ?? neighbours.data?.configs ?? [];
+  const { data: suspect } = useQuery({
+    queryKey: ['suspect', service, changes.data?.items.map(one => one.number), listened],
+    // A guess must not appear while the evidence is still loading.
+    queryFn: changes.data && (remembered || !neighbours.isPending) ? () => findSuspect(service, changes.data.items, listened) : skipToken,
+    staleTime: 60_000,
+    retry: false,
+  });
+  const { row, config } = suspect ?? {};
   const canTakeBack = useCanTakeBack(config);
   const way = useQuery({
     queryKey: ['way back from the cause', config, row?.atMs],
@@ -67,16 +65,24 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
   const isRolledBack = !!way.data && way.data.later > 0 && isBack(way.data);
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
+  const isGuess = suspect?.evidence === 'name';
+  const why = (): string => {
+    if (isGuess) return t('This is only a guess from the similar name: {{name}} is not known to use this config.', { name: service.serviceName });
+    if (remembered) return t('Possible cause: the last instance of {{name}} listened to this config.', { name: service.serviceName });
+    if (neighbours.data?.isCertain) return t('Possible cause: {{name}} listens to this config.', { name: service.serviceName });
+    return t('Possible cause: a process on the same host as {{name}} listens to this config.', { name: service.serviceName });
+  };
   return (
-    <div className="note warn" role="status">
+    <div className={isGuess ? 'note' : 'note warn'} role="status">
       <p>
-        {isNamed && `${service.serviceName}${punct(': ')}`}
         <strong>
           <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed by {{user}} just before the failure.', { user }) : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
         </strong>{' '}
         <Time ms={row.atMs} />
         {row.reason && `${punct(': ')}${reasonInWords(row.reason)}`}
         <EmergencyMark row={row} />
+        <br />
+        {why()}
         {isRolledBack && (
           <>
             <br />
@@ -87,7 +93,7 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
       <button type="button" className="button" onClick={() => setAsked('difference')}>
         {t('Show diff')}
       </button>
-      {canTakeBack && !isRolledBack && (
+      {canTakeBack && !isGuess && !isRolledBack && (
         <button type="button" className="button" onClick={() => setAsked('back')}>
           {t('Roll back…')}
         </button>

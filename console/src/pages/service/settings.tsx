@@ -134,7 +134,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
               }}
             >
               <p className="second">{t('Its settings are also deleted.')}</p>
-              <Noticed service={service} />
+              <Noticed service={service} isCutOff />
             </FormDialog>
           )}
         </div>

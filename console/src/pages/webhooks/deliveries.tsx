@@ -33,7 +33,7 @@ export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void 
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No deliveries yet')} />}>
         {found => (
           <table className="flush">
-            <Columns names={[t('Time'), t('Target'), t('Result'), [t('Latency'), 'n no-phone']]} />
+            <Columns names={[t('Time'), t('Event'), t('Result'), [t('Latency'), 'n no-phone']]} />
             <tbody>
               {found.map((one, at) => (
                 <tr key={at}>

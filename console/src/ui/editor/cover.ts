@@ -8,6 +8,8 @@ import { COVER, type Span, secretsIn, withCovers } from '../../lib/secrets';
 export interface Cover extends Span {
   /** The other text of a difference does not have this value here. */
   isChanged?: boolean;
+  /** The other side does not have its key either: the value was added or removed. */
+  isUnpaired?: boolean;
 }
 
 class Dots extends WidgetType {
@@ -94,9 +96,9 @@ export const covers: Extension = StateField.define<Covers>({
   provide: field => [EditorView.decorations.from(field, one => one.drawn), EditorView.atomicRanges.of(view => view.state.field(field).drawn)],
 });
 
-/** `type`: `null` shows all passwords. `note` stands beside each changed value. `staysOpen`: the value that is being typed is left out. */
-export function cover(view: EditorView, all: Cover[], type: string | null, { note = '', staysOpen = false } = {}): void {
-  const ranges = all.map(({ from, to, isChanged }) => dots(isChanged ? note : '').range(from, to));
+/** `type`: `null` shows all passwords. `note` labels each changed value, `unpairedNote` each added or removed one. `staysOpen`: the value that is being typed is left out. */
+export function cover(view: EditorView, all: Cover[], type: string | null, { note = '', unpairedNote = '', staysOpen = false } = {}): void {
+  const ranges = all.map(({ from, to, isChanged, isUnpaired }) => dots(isUnpaired ? unpairedNote : isChanged ? note : '').range(from, to));
   view.dispatch({ effects: setCovers.of({ all: Decoration.set(ranges), type, staysOpen }) });
 }
 
@@ -115,6 +117,12 @@ function near(spans: Cover[], from: number, to: number): Cover[] {
   return spans.slice(low, high);
 }
 
+/** Characters before a value that are searched for its key. */
+const KEY_MAX = 80;
+
+/** The last word before a value. */
+const keyBefore = (doc: Text, from: number): string => doc.sliceString(Math.max(0, from - KEY_MAX), from).match(/[\p{L}\p{N}_.-]+/gu)?.at(-1) ?? '';
+
 /** The covers of both texts of a difference. Whatever differs below a cover marks it as changed. */
 export function coversOf(before: Text, after: Text, type: string): [Cover[], Cover[]] {
   const [a, b]: [Cover[], Cover[]] = [secretsIn(before.toString(), type), secretsIn(after.toString(), type)];
@@ -125,13 +133,17 @@ export function coversOf(before: Text, after: Text, type: string): [Cover[], Cov
       { doc: after, spans: near(b, chunk.fromB, chunk.toB), edits: chunk.changes.map(one => ({ from: chunk.fromB + one.fromB, to: chunk.fromB + one.toB })) },
     ];
     const values = sides.map(({ doc, spans }) => spans.map(({ from, to }) => doc.sliceString(from, to)));
+    const keys = sides.map(({ doc, spans }) => spans.map(({ from }) => keyBefore(doc, from)));
     sides.forEach(({ spans, edits }, side) => {
       const [own, others] = [values[side]!, values[1 - side]!];
       const known = new Set(others);
+      const otherKeys = new Set(keys[1 - side]);
       spans.forEach((span, at) => {
         // With as many on both sides, each has its counterpart. Otherwise an equal value may belong to another key.
         const isSame = own.length === others.length ? own[at] === others[at] : known.has(own[at]!) && !edits.some(edit => edit.from < span.to && edit.to > span.from);
-        if (!isSame) span.isChanged = true;
+        if (isSame) return;
+        span.isChanged = true;
+        span.isUnpaired = own.length !== others.length && !otherKeys.has(keys[side]![at]!);
       });
     });
   }

@@ -53,7 +53,7 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     desc: t('Description'),
     encryptedDataKey: t('Encrypted data key'),
     grayType: t('Gray release type'),
-    grayRuleExp: t('Version to edit'),
+    grayRuleExp: t('Gray rule'),
     grayPriority: t('Priority'),
   };
   const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(value));
